@@ -1,6 +1,5 @@
 #![doc = include_str!("../README.md")]
 
-pub mod channel;
 pub mod lock;
 
 pub use lock::{Disconnected, Grant, Reader, Writer, byte_queue};

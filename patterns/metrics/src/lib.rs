@@ -1,6 +1,5 @@
 #![doc = include_str!("../README.md")]
 
-pub mod channel;
 pub mod fast;
 pub mod lock;
 mod series;

@@ -1,7 +1,7 @@
-//! What all variants share: the tables of series and the Prometheus text format.
+//! What both variants share: the tables of series and the Prometheus text format.
 //!
 //! A series is one counter, gauge or histogram, identified by its name and labels. Nothing in this
-//! file synchronizes access to the tables: each variant does that in its own way.
+//! file synchronizes access to the tables: each variant puts them behind a lock.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -141,14 +141,13 @@ impl<M> Table<M> {
     }
 
     /// Looks up a series.
-    #[allow(dead_code, reason = "the channel variant always has mutable access")]
     pub(super) fn get(&self, key: &Key) -> Option<&M> {
         let family = self.families.get(key.name)?;
         family.series.get(family.labels_for(key))
     }
 
     /// Looks up a series, creating it if necessary.
-    pub(super) fn get_or_insert_with(&mut self, key: &Key, new: impl FnOnce() -> M) -> &mut M {
+    pub(super) fn get_or_insert_with(&mut self, key: &Key, new: impl FnOnce() -> M) -> &M {
         let family = self.families.entry(key.name).or_insert(Family { series: BTreeMap::new() });
         let labels = family.labels_for(key).to_owned();
         family.series.entry(labels).or_insert_with(new)

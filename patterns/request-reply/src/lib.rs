@@ -1,6 +1,5 @@
 #![doc = include_str!("../README.md")]
 
-pub mod channel;
 pub mod lock;
 mod protocol;
 #[expect(clippy::disallowed_methods, reason = "heartbeats are sent on a timer")]

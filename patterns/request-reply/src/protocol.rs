@@ -1,4 +1,4 @@
-//! The wire format and the errors, which the clients and the server share.
+//! The wire format and the errors, which the client and the server share.
 //!
 //! Each message is one line of JSON:
 //!

@@ -3,10 +3,10 @@
 //! The writer reserves space with `grant`, fills it, and sends it as one frame with `commit`.
 //! `byte_queue(capacity)` has space for two frames of that size.
 //!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
-//! Its `with_timeout` turns a deadlock into a failure.
+//! `with_timeout`, from `main.rs`, turns a deadlock into a failure.
 
-use super::variant::{Disconnected, Reader, Writer, byte_queue};
+use byte_queue::{Disconnected, Reader, Writer, byte_queue};
+
 use crate::with_timeout;
 
 fn write(writer: &mut Writer, frame: &[u8]) -> Result<(), Disconnected> {
@@ -62,7 +62,7 @@ fn an_unused_grant_or_an_empty_frame_sends_nothing() {
 #[test]
 fn small_frames_queue_up_without_blocking_the_writer() {
     const FRAMES: usize = 2_000;
-    // The most that a one-byte frame takes in any variant.
+    // The most that a one-byte frame takes.
     const SPACE_PER_FRAME: usize = 32;
 
     with_timeout(|| {

@@ -1,29 +1,12 @@
 //! Tests of the queue's guarantees.
-//!
-//! Every variant must pass the same tests, so each test file is compiled once per variant and
-//! imports that variant as `super::variant`. (`#[path = "."]` finds the files in this folder.)
-
-#![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
 
 use std::sync::mpsc::sync_channel;
 use std::thread;
 use std::time::Duration;
 
-#[path = "."]
-mod channel {
-    use byte_queue::channel as variant;
-    mod guarantees;
-    mod stress;
-}
-
-#[path = "."]
-mod lock {
-    use byte_queue::lock as variant;
-    mod guarantees;
-    mod stress;
-}
-
+mod guarantees;
 mod mistakes;
+mod stress;
 
 /// Runs `test` on another thread, so that a deadlock fails the test instead of hanging it.
 fn with_timeout(test: impl FnOnce() + Send + 'static) {

@@ -3,15 +3,14 @@
 //!
 //! Rounds repeat for a tenth of a second. Set `STRESS_SECONDS=180` for a longer run.
 //!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
-//! Its `with_timeout` turns a deadlock into a failure.
+//! `with_timeout`, from `main.rs`, turns a deadlock into a failure.
 
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
+use byte_queue::{Disconnected, Writer, byte_queue};
 use fastrand::Rng;
 
-use super::variant::{Disconnected, Writer, byte_queue};
 use crate::with_timeout;
 
 const FRAMES: usize = 300;

@@ -7,14 +7,13 @@
 //! `byte_queue(1)` has space for two one-byte frames, so a third write blocks. A frame's space is
 //! freed by the `read` after the one that returned it.
 //!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`. It
-//! also replaces `std` with the checker's version.
+//! `main.rs` replaces `std` with the checker's version.
 
 use std::thread;
 
 use interleave::{holds, until_others_wait};
 
-use super::variant::{Disconnected, Writer, byte_queue};
+use crate::lock::{Disconnected, Writer, byte_queue};
 
 fn write(writer: &mut Writer, frame: &[u8]) -> Result<(), Disconnected> {
     let mut grant = writer.grant(frame.len())?;

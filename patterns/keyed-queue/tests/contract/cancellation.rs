@@ -2,13 +2,10 @@
 //!
 //! `holds` reruns a test once for every point at which a future in `cancel_anywhere` can be
 //! dropped. `cancel_anywhere` returns `None` if it has dropped its future.
-//!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use cancel_anywhere::{cancel_anywhere, holds};
+use keyed_queue::{KeyedQueue, Limits};
 use tokio::task::JoinSet;
-
-use super::variant::{KeyedQueue, Limits};
 
 #[test]
 fn a_cancelled_next_loses_no_job() {
@@ -60,8 +57,8 @@ fn a_cancelled_push_loses_no_capacity_and_does_not_block_its_key() {
         queue.push("a", 3).await.unwrap();
         queue.close();
 
-        // A cancelled push may or may not have added its job.
-        let done = worker.await.unwrap();
-        assert!(done == [1, 2, 3] || (was_cancelled && done == [1, 3]), "{done:?}");
+        // A cancelled push has not added its job.
+        let expected = if was_cancelled { vec![1, 3] } else { vec![1, 2, 3] };
+        assert_eq!(worker.await.unwrap(), expected);
     });
 }

@@ -2,18 +2,15 @@
 //!
 //! A job counts as running until its guard is dropped. The clock is paused, so a timeout expires as
 //! soon as all tasks wait, and shows reliably that a call is blocked.
-//!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::env;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use keyed_queue::{JobGuard, KeyedQueue, Limits, PushError};
 use tokio::runtime::{Builder, Handle};
-use tokio::time::{sleep, timeout};
-
-use super::variant::{JobGuard, KeyedQueue, Limits, PushError};
+use tokio::time::timeout;
 
 type Queue<T> = KeyedQueue<&'static str, T>;
 
@@ -29,7 +26,7 @@ async fn without_hanging<F: Future>(future: F) -> F::Output {
     timeout(SECOND, future).await.expect("the call hangs")
 }
 
-async fn start_job<T: Send + 'static>(queue: &Queue<T>) -> JobGuard<&'static str, T> {
+async fn start_job<T>(queue: &Queue<T>) -> JobGuard<&'static str, T> {
     without_hanging(queue.next()).await.expect("the queue has a job")
 }
 
@@ -177,17 +174,10 @@ async fn a_rejected_job_that_panics_when_dropped_does_not_break_the_queue() {
     let queue = KeyedQueue::new(Limits { total: 2, per_key: 1 });
     without_hanging(queue.push("a", Body::Harmless)).await.unwrap();
 
-    // The caller polls once and leaves, so in the channel variant the dispatcher drops the job.
+    // The key is full, so the caller gets the job back, and panics when it drops it.
     let producer = queue.clone();
-    let cancelled = tokio::spawn(async move {
-        tokio::select! {
-            biased;
-            _ = producer.push("a", Body::PanicsOnDrop) => {}
-            () = async {} => {}
-        }
-    });
-    // In the lock variant the caller drops the job itself, so this task panics.
-    let _ = cancelled.await;
+    let rejected = tokio::spawn(async move { drop(producer.push("a", Body::PanicsOnDrop).await) });
+    assert!(without_hanging(rejected).await.is_err());
 
     without_hanging(queue.push("b", Body::Harmless)).await.unwrap();
 }
@@ -203,7 +193,6 @@ async fn dropping_the_queue_frees_its_jobs_and_leaves_no_task() {
 
     drop(queue);
     drop(running);
-    sleep(SECOND).await;
     assert_eq!(Arc::strong_count(&body), 1);
     assert_eq!(Handle::current().metrics().num_alive_tasks(), 0);
 }
@@ -212,9 +201,9 @@ async fn dropping_the_queue_frees_its_jobs_and_leaves_no_task() {
 #[test]
 fn short_lived_keys_leave_no_memory_behind() {
     let keys = if env::var_os("COOKBOOK_DEEP").is_some() { 1_000_000 } else { 5_000 };
-    // Allocations are counted per thread, so the queue's task must run on this one.
+    // Allocations are counted per thread, so the runtime must use only this one.
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
-    let queue = runtime.block_on(async { KeyedQueue::new(LIMITS) });
+    let queue = KeyedQueue::new(LIMITS);
     let use_keys = async {
         for key in 0..keys {
             without_hanging(queue.push(key, ())).await.unwrap();
@@ -229,14 +218,14 @@ fn short_lived_keys_leave_no_memory_behind() {
     assert!(growth < 10_000);
 }
 
-#[tokio::test]
+#[test]
 #[should_panic(expected = "`per_key` must be at least 1")]
-async fn a_limit_of_zero_is_rejected() {
+fn a_limit_of_zero_is_rejected() {
     Queue::<()>::new(Limits { total: 1, per_key: 0 });
 }
 
-#[tokio::test]
+#[test]
 #[should_panic(expected = "`per_key` must not be more than `total`")]
-async fn a_limit_per_key_above_the_total_is_rejected() {
+fn a_limit_per_key_above_the_total_is_rejected() {
     Queue::<()>::new(Limits { total: 1, per_key: 2 });
 }

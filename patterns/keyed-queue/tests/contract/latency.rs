@@ -2,15 +2,12 @@
 //!
 //! The same seeded workload runs with and without those two keys. The clock is paused, so the
 //! latencies do not depend on the machine.
-//!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::time::Duration;
 
+use keyed_queue::{KeyedQueue, Limits, PushError};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
-
-use super::variant::{KeyedQueue, Limits, PushError};
 
 const WORKERS: usize = 32;
 const NORMAL_KEYS: u32 = 1_000;

@@ -3,18 +3,15 @@
 //! Producers push numbered jobs with random keys, and workers log when they start and finish each
 //! one. For every key, the log must show exactly the accepted jobs, in order and without overlap.
 //! `STRESS_SECONDS=180` makes the run longer.
-//!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::env;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use keyed_queue::{KeyedQueue, Limits};
 use parking_lot::Mutex;
 use tokio::task::{JoinSet, yield_now};
 use tokio::time::timeout;
-
-use super::variant::{KeyedQueue, Limits};
 
 /// Each producer has its own keys, so it knows the order in which their jobs must run.
 const KEYS: [[char; 2]; 2] = [['a', 'b'], ['c', 'd']];

@@ -5,8 +5,6 @@
 //! on a panic or a deadlock. It returns the number of schedules, which the tests check to be sure
 //! that it explored something. `calm` runs a set-up step without preemptions, which keeps that
 //! number small.
-//!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -16,7 +14,7 @@ use std::thread;
 
 use interleave::{block_on, calm, holds};
 
-use super::variant::{JobGuard, KeyedQueue, Limits};
+use crate::lock::{JobGuard, KeyedQueue, Limits};
 
 /// Creates a queue for `total` jobs, in which job 1 of key 'a' is running.
 fn queue_with_running_job(total: usize) -> (KeyedQueue<char, u32>, JobGuard<char, u32>) {

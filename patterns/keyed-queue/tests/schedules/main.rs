@@ -1,28 +1,16 @@
 //! Runs the keyed queue under every thread schedule with up to two preemptions.
 //!
 //! The `extern crate` lines replace the real threads, locks and channels with the checker's, and
-//! the variants are compiled from their source files so that the replacement applies to them.
-//! Every variant must pass the same tests, so `guarantees.rs` is compiled once per variant.
+//! the recipe is compiled from its source file so that the replacement applies to it.
 
-#![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
-#![allow(dead_code, unreachable_pub, reason = "the variants' public items are private here")]
+#![allow(dead_code, unreachable_pub, reason = "the recipe's public items are private here")]
 
 extern crate interleave as parking_lot;
 extern crate interleave as std;
 extern crate shuttle_tokio as tokio;
 
-#[path = "."]
-mod channel {
-    mod guarantees;
-    #[path = "../../src/channel.rs"]
-    pub mod variant;
-}
+#[path = "../../src/lock.rs"]
+mod lock;
 
-#[path = "."]
-mod lock {
-    mod guarantees;
-    #[path = "../../src/lock.rs"]
-    pub mod variant;
-}
-
+mod guarantees;
 mod mistakes;

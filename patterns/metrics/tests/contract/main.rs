@@ -12,13 +12,6 @@ use std::time::Duration;
 use std::{panic, thread};
 
 #[path = "."]
-mod channel {
-    use metrics::channel as variant;
-    mod guarantees;
-    mod stress;
-}
-
-#[path = "."]
 mod fast {
     use metrics::fast as variant;
     mod guarantees;

@@ -47,7 +47,6 @@ fn concurrent_additions_to_a_gauge_are_not_lost() {
     assert!(schedules > 10);
 }
 
-/// The channel variant has no lock, so this only tests the other two.
 #[test]
 fn looking_up_an_existing_series_takes_no_write_lock_in_any_label_order() {
     // This scenario has one caller, so it needs no preemptions.

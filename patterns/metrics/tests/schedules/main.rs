@@ -16,14 +16,6 @@ use interleave::Mutex;
 use write_locks::CountingRwLock as RwLock;
 
 #[path = "."]
-mod channel {
-    use crate::series;
-    mod guarantees;
-    #[path = "../../src/channel.rs"]
-    pub mod variant;
-}
-
-#[path = "."]
 mod fast {
     use crate::lock::variant as lock;
     use crate::series;

@@ -3,8 +3,6 @@
 //! `holds` reruns a test on a paused clock, once for every point at which a marked call can be
 //! interrupted. There, `cancel_anywhere` drops the call, and `stall_anywhere` keeps it but stops
 //! polling it.
-//!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 #![expect(clippy::disallowed_methods, reason = "the tests sleep on a paused clock")]
 
@@ -13,10 +11,9 @@ use std::pin::pin;
 use std::time::Duration;
 
 use cancel_anywhere::{Checker, cancel_anywhere, holds, stall_anywhere};
+use pool::Pool;
 use tokio::task::{JoinSet, yield_now};
 use tokio::time::sleep;
-
-use super::variant::Pool;
 
 /// A fake connection that panics if it is used again after a request was cancelled halfway.
 struct Connection {

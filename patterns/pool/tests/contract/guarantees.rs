@@ -2,18 +2,15 @@
 //!
 //! `tokio_test::task::spawn` starts no task: it wraps a future so that a test can poll it by hand.
 //! So a call that waits when it should not fails the test instead of hanging it.
-//!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::future::{pending, ready};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 
+use pool::Pool;
 use tokio::sync::oneshot;
 use tokio_test::{assert_pending, assert_ready, assert_ready_eq, task::spawn};
-
-use super::variant::Pool;
 
 struct Connection {
     /// The first connection has the ID 1.
@@ -220,7 +217,7 @@ fn a_max_size_of_zero_is_rejected() {
 
 #[test]
 fn the_largest_max_size_allocates_nothing_up_front() {
-    // This is tokio's limit for the permits of a semaphore and the capacity of a channel.
+    // This is tokio's limit for the permits of a semaphore.
     let pool = new_pool(usize::MAX / 8);
     assert_eq!(expect_ready(connection_id(&pool)), 1);
 }

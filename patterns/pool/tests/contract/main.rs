@@ -1,24 +1,6 @@
 //! Tests of the pool's guarantees.
-//!
-//! Every variant must pass the same tests, so each test file is compiled once per variant and
-//! imports that variant as `super::variant`. (`#[path = "."]` finds the files in this folder.)
 
-#![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
-
-#[path = "."]
-mod channel {
-    use pool::channel as variant;
-    mod cancellation;
-    mod guarantees;
-    mod stress;
-}
-
-#[path = "."]
-mod lock {
-    use pool::lock as variant;
-    mod cancellation;
-    mod guarantees;
-    mod stress;
-}
-
+mod cancellation;
+mod guarantees;
 mod mistakes;
+mod stress;

@@ -4,8 +4,6 @@
 //! all fail at random, and calls are cancelled at random.
 //!
 //! It repeats short rounds for 0.1 seconds. Set `STRESS_SECONDS` for a longer run.
-//!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::sync::Arc;
@@ -14,11 +12,10 @@ use std::time::{Duration, Instant};
 use std::{env, thread};
 
 use futures_util::FutureExt;
+use pool::Pool;
 use tokio::runtime::Builder;
 use tokio::task::yield_now;
 use tokio_test::task::spawn;
-
-use super::variant::Pool;
 
 const MAX_SIZE: usize = 2;
 const THREADS: usize = 4;

@@ -3,8 +3,6 @@
 //! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions, and fails
 //! if one panics or deadlocks. It returns the number of schedules, which each test checks to be
 //! sure that it explored something.
-//!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::future::ready;
 use std::sync::Arc;
@@ -13,7 +11,7 @@ use std::thread;
 
 use interleave::{block_on, calls, holds, in_turn};
 
-use super::variant::Pool;
+use crate::lock::Pool;
 
 /// A resource that fails the test if another one exists at the same time.
 struct Exclusive {

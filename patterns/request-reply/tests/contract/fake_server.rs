@@ -1,4 +1,4 @@
-//! A fake server for the tests of the clients.
+//! A fake server for the tests of the client.
 //!
 //! It does nothing on its own. A test reads each request and decides when to reply, and in which
 //! order. Dropping the server closes the connection.

@@ -3,13 +3,11 @@
 //! `duplex(n)` creates an in-memory connection that buffers `n` bytes in each direction. Most tests
 //! play the server by hand, through a `FakeServer`. The clock is paused, so a timeout expires as
 //! soon as all tasks are waiting.
-//!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::future::pending;
 use std::time::Duration;
 
-use request_reply::{CallError, Closed, serve};
+use request_reply::{CallError, Client, Closed, serve};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 use tokio::runtime::Builder;
@@ -17,7 +15,6 @@ use tokio::task::{JoinHandle, yield_now};
 use tokio::time::timeout;
 use tokio_test::{assert_pending, assert_ready, task};
 
-use super::variant::Client;
 use crate::fake_server::FakeServer;
 use crate::support::{nested, with_timeout};
 

@@ -1,8 +1,6 @@
 //! Stress tests of the client on real threads.
 //!
 //! Both tests repeat short rounds for 0.1 seconds. Set `STRESS_SECONDS` for a longer run.
-//!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::env;
 use std::panic::resume_unwind;
@@ -10,13 +8,12 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt;
-use request_reply::{CallError, serve};
+use request_reply::{CallError, Client, serve};
 use serde_json::{Value, json};
 use tokio::io::duplex;
 use tokio::runtime::Builder;
 use tokio::task::{AbortHandle, JoinSet, yield_now};
 
-use super::variant::Client;
 use crate::support::with_timeout;
 
 const CALLERS: usize = 4;

@@ -3,8 +3,6 @@
 //! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions, and fails
 //! if one panics or deadlocks. It returns the number of schedules, which each test checks to be
 //! sure that it explored something.
-//!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::thread;
 
@@ -12,7 +10,7 @@ use interleave::{block_on, holds};
 use serde_json::json;
 use tokio::io::{AsyncWriteExt, duplex};
 
-use super::variant::Client;
+use crate::lock::Client;
 use crate::protocol::{CallError, Closed, Reader, encode_reply};
 
 #[test]

@@ -1,11 +1,9 @@
-//! Runs the clients and the server under every thread schedule with up to two preemptions.
+//! Runs the client and the server under every thread schedule with up to two preemptions.
 //!
 //! The `extern crate` lines replace the real threads, locks and channels with the checker's, and
-//! the variants are compiled from their source files so that the replacement applies to them.
-//! Every variant must pass the same tests, so `guarantees.rs` is compiled once per variant.
+//! the recipe is compiled from its source files so that the replacement applies to them.
 
-#![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
-#![allow(dead_code, unreachable_pub, reason = "the variants' public items are private here")]
+#![allow(dead_code, unreachable_pub, reason = "the recipe's public items are private here")]
 
 extern crate interleave as parking_lot;
 extern crate interleave as std;
@@ -32,26 +30,12 @@ mod time {
     }
 }
 
+#[path = "../../src/lock.rs"]
+mod lock;
 #[path = "../../src/protocol.rs"]
 mod protocol;
 #[path = "../../src/server.rs"]
 mod server;
 
+mod guarantees;
 mod serving;
-
-#[path = "."]
-mod channel {
-    use super::protocol;
-    mod guarantees;
-    mod sweep;
-    #[path = "../../src/channel.rs"]
-    pub mod variant;
-}
-
-#[path = "."]
-mod lock {
-    use super::protocol;
-    mod guarantees;
-    #[path = "../../src/lock.rs"]
-    pub mod variant;
-}

@@ -2,19 +2,14 @@
 //!
 //! `holds` reruns a test once for every point at which a future wrapped in `cancel_anywhere` can be
 //! dropped. The wrapper returns `None` in a run that cancels its future.
-//!
-//! `main.rs` compiles this file once per variant. It provides that variant as `super::variant`, and
-//! `super::finish`, which calls `Shutdown::finish` and returns the number of unfinished tasks.
 
 use std::panic::resume_unwind;
 use std::time::Duration;
 
 use cancel_anywhere::{cancel_anywhere, holds};
+use shutdown::Shutdown;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
-
-use super::finish;
-use super::variant::Shutdown;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -77,13 +72,13 @@ fn a_cancelled_finish_only_ends_the_wait() {
         let mut was_polled = false;
         cancel_anywhere(async {
             was_polled = true;
-            finish(&shutdown, SECOND * 60).await
+            shutdown.finish(SECOND * 60).await
         })
         .await;
         assert_eq!(shutdown.is_stopping(), was_polled, "the first poll sends the stop signal");
 
-        let unfinished = finish(&shutdown, SECOND * 60).await;
-        assert_eq!(unfinished, 0);
+        let unfinished = shutdown.finish(SECOND * 60).await;
+        assert!(unfinished.is_empty(), "{unfinished:?}");
         task.await.expect("the task is not aborted");
     });
 }

@@ -2,9 +2,6 @@
 //!
 //! Most tests pause tokio's clock, which then jumps ahead whenever all tasks are waiting, so they
 //! can check exact durations without taking any time.
-//!
-//! `main.rs` compiles this file once per variant. It provides that variant as `super::variant`, and
-//! `super::finish`, which calls `Shutdown::finish` and returns the number of unfinished tasks.
 
 use std::future::{pending, ready};
 use std::pin::pin;
@@ -15,14 +12,12 @@ use std::task::{Context, Wake, Waker};
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
+use shutdown::Shutdown;
 use tokio::runtime::Builder;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_test::{assert_pending, assert_ready, task};
-
-use super::finish;
-use super::variant::Shutdown;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -36,8 +31,8 @@ async fn waiting_tasks_stop_at_once() {
     yield_now().await;
 
     let start = Instant::now();
-    let unfinished = finish(&shutdown, SECOND).await;
-    assert_eq!(unfinished, 0);
+    let unfinished = shutdown.finish(SECOND).await;
+    assert!(unfinished.is_empty(), "{unfinished:?}");
     assert_eq!(start.elapsed(), Duration::ZERO);
 }
 
@@ -48,8 +43,8 @@ async fn finish_returns_when_the_last_task_ends() {
     shutdown.spawn("slow", sleep(SECOND * 3));
 
     let start = Instant::now();
-    let unfinished = finish(&shutdown, SECOND * 10).await;
-    assert_eq!(unfinished, 0);
+    let unfinished = shutdown.finish(SECOND * 10).await;
+    assert!(unfinished.is_empty(), "{unfinished:?}");
     assert_eq!(start.elapsed(), SECOND * 3);
 }
 
@@ -61,13 +56,25 @@ async fn finish_times_out_without_aborting_tasks() {
     }
 
     let start = Instant::now();
-    let unfinished = finish(&shutdown, SECOND * 10).await;
-    assert_eq!(unfinished, 3);
+    let unfinished = shutdown.finish(SECOND * 10).await;
+    assert_eq!(unfinished.len(), 3);
     assert_eq!(start.elapsed(), SECOND * 10);
 
     // After 25 seconds in total, only the task that takes 30 is left.
-    let unfinished = finish(&shutdown, SECOND * 15).await;
-    assert_eq!(unfinished, 1);
+    let unfinished = shutdown.finish(SECOND * 15).await;
+    assert_eq!(unfinished.len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn finish_names_unfinished_tasks_oldest_first() {
+    let shutdown = Shutdown::new();
+    let ends = shutdown.spawn("ends", async {});
+    shutdown.spawn("server", pending::<()>());
+    ends.await.unwrap();
+    shutdown.spawn("client", pending::<()>());
+    shutdown.spawn("client", pending::<()>());
+
+    assert_eq!(shutdown.finish(SECOND).await, ["server", "client", "client"]);
 }
 
 #[test]
@@ -85,11 +92,11 @@ fn finish_times_out_even_if_tasks_block_all_workers() {
         started.await.unwrap();
 
         let start = Instant::now();
-        let unfinished = finish(&shutdown, Duration::from_millis(1)).await;
+        let unfinished = shutdown.finish(Duration::from_millis(1)).await;
         assert!(start.elapsed() < SECOND * 9, "`finish` waited for the worker");
         unfinished
     });
-    assert_eq!(unfinished, 1);
+    assert_eq!(unfinished.len(), 1);
 }
 
 #[tokio::test]
@@ -97,8 +104,8 @@ async fn tasks_get_a_chance_to_stop_even_with_a_timeout_of_zero() {
     let shutdown = Shutdown::new();
     shutdown.spawn("task", shutdown.stopped());
 
-    let unfinished = finish(&shutdown, Duration::ZERO).await;
-    assert_eq!(unfinished, 0);
+    let unfinished = shutdown.finish(Duration::ZERO).await;
+    assert!(unfinished.is_empty(), "{unfinished:?}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -106,12 +113,12 @@ async fn finish_can_be_called_concurrently() {
     let shutdown = Shutdown::new();
     shutdown.spawn("slow", sleep(SECOND * 3));
 
-    let short = finish(&shutdown, SECOND);
-    let long = finish(&shutdown, SECOND * 10);
+    let short = shutdown.finish(SECOND);
+    let long = shutdown.finish(SECOND * 10);
     let (unfinished_after_short, unfinished_after_long) = tokio::join!(short, long);
 
-    assert_eq!(unfinished_after_short, 1);
-    assert_eq!(unfinished_after_long, 0);
+    assert_eq!(unfinished_after_short.len(), 1);
+    assert!(unfinished_after_long.is_empty(), "{unfinished_after_long:?}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -124,8 +131,8 @@ async fn finish_waits_for_a_task_that_is_spawned_after_stop() {
     });
 
     let start = Instant::now();
-    let unfinished = finish(&shutdown, SECOND * 2).await;
-    assert_eq!(unfinished, 0);
+    let unfinished = shutdown.finish(SECOND * 2).await;
+    assert!(unfinished.is_empty(), "{unfinished:?}");
     assert_eq!(start.elapsed(), SECOND);
 }
 
@@ -143,8 +150,8 @@ async fn a_consumer_drains_its_queue_after_the_producer_has_stopped() {
         assert_eq!(queue.recv().await, None);
     });
 
-    let unfinished = finish(&shutdown, SECOND).await;
-    assert_eq!(unfinished, 0);
+    let unfinished = shutdown.finish(SECOND).await;
+    assert!(unfinished.is_empty(), "{unfinished:?}");
     consumer.await.unwrap();
 }
 
@@ -157,8 +164,8 @@ async fn a_task_that_panics_or_is_aborted_counts_as_ended() {
     yield_now().await;
     waiting.abort();
 
-    let unfinished = finish(&shutdown, SECOND).await;
-    assert_eq!(unfinished, 0);
+    let unfinished = shutdown.finish(SECOND).await;
+    assert!(unfinished.is_empty(), "{unfinished:?}");
     assert!(panics.await.unwrap_err().is_panic());
 }
 
@@ -175,8 +182,8 @@ async fn tasks_of_a_dropped_runtime_count_as_ended() {
     shutdown.spawn("after", pending::<()>());
     drop(context);
 
-    let unfinished = finish(&shutdown, SECOND).await;
-    assert_eq!(unfinished, 0);
+    let unfinished = shutdown.finish(SECOND).await;
+    assert!(unfinished.is_empty(), "{unfinished:?}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -294,7 +301,7 @@ async fn a_task_drops_what_it_owns_before_it_counts_as_ended() {
 
         // Poll `finish` with our own waker, so that the resource can see whether it has been woken.
         let waker = Waker::from(Arc::clone(&finish_woken));
-        let finishing = pin!(finish(&shutdown, Duration::MAX));
+        let finishing = pin!(shutdown.finish(Duration::MAX));
         assert_pending!(finishing.poll(&mut Context::from_waker(&waker)));
 
         match ending {
@@ -339,6 +346,7 @@ async fn stop_on_drops_its_trigger_when_something_else_stops_first() {
     shutdown.stop_on(trigger);
     yield_now().await;
 
-    assert_eq!(finish(&shutdown, SECOND).await, 0);
+    let unfinished = shutdown.finish(SECOND).await;
+    assert!(unfinished.is_empty(), "{unfinished:?}");
     timeout(SECOND, sender.closed()).await.unwrap();
 }

@@ -2,9 +2,6 @@
 //!
 //! Whatever they do, `finish` must return before its timeout, and only after every task has ended.
 //! The test runs for a tenth of a second. Set `STRESS_SECONDS=180` for a longer run.
-//!
-//! `main.rs` compiles this file once per variant. It provides that variant as `super::variant`, and
-//! `super::finish`, which calls `Shutdown::finish` and returns the number of unfinished tasks.
 
 use std::env;
 use std::future::pending;
@@ -12,11 +9,9 @@ use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use shutdown::Shutdown;
 use tokio::task::yield_now;
 use tokio::time::timeout;
-
-use super::finish;
-use super::variant::Shutdown;
 
 const TIMEOUT: Duration = Duration::from_mins(1);
 
@@ -41,8 +36,8 @@ async fn random_operations_never_lose_a_task_or_a_wakeup() {
             assert_eq!(name, "panics");
         }
 
-        let unfinished = finish(&shutdown, TIMEOUT).await;
-        assert_eq!(unfinished, 0);
+        let unfinished = shutdown.finish(TIMEOUT).await;
+        assert!(unfinished.is_empty(), "{unfinished:?}");
         assert!(start.elapsed() < TIMEOUT, "a wakeup was lost");
         assert_eq!(Arc::strong_count(&alive), 1, "a task outlived `finish`");
     }

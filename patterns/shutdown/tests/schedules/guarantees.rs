@@ -3,8 +3,6 @@
 //! `holds(n, scenario)` runs a scenario under every thread schedule with up to `n` preemptions, and
 //! fails if any of them panics or deadlocks. It returns the number of schedules, which each test
 //! checks to be sure that it explored something.
-//!
-//! `main.rs` compiles this file once per variant and provides that variant as `super::variant`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
@@ -13,7 +11,7 @@ use std::time::Duration;
 use interleave::{block_on, calls, holds, in_turn};
 use tokio::task;
 
-use super::variant::Shutdown;
+use crate::lock::Shutdown;
 
 #[test]
 fn every_waiter_sees_the_signal() {
