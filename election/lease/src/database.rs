@@ -14,12 +14,23 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+use sql_connection::{Access, Database, Table, is_permanent};
 use sqlx::any::AnyRow;
 use sqlx::{Error, Row as _};
 use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
-use super::connection::{Access, Database, is_permanent};
+/// Increase this with every change that an older program would misunderstand.
+const FORMAT_VERSION: i64 = 1;
+/// `token` is the fencing token. `heartbeats` is 0 while the lease is free.
+const SCHEMA: &str = "
+    CREATE TABLE leases (
+        name TEXT PRIMARY KEY,
+        token BIGINT NOT NULL,
+        heartbeats BIGINT NOT NULL,
+        holder TEXT NOT NULL,
+        duration_millis BIGINT NOT NULL
+    )";
 
 /// `heartbeats` is 0 while the lease is free.
 const READ: &str = "SELECT * FROM leases WHERE name = $1 AND heartbeats > 0";
@@ -92,9 +103,16 @@ impl Lease {
     pub async fn open(url: &str, name: &str, duration: Duration) -> Result<Self, Error> {
         assert!(!duration.is_zero(), "a lease must last for several database round trips");
 
+        let table = Table {
+            name: "leases".to_owned(),
+            format_version: FORMAT_VERSION,
+            schema: SCHEMA,
+            placeholders: &[],
+            postgres_settings: "",
+        };
         // Statements time out after a quarter of the duration, which leaves time to retry on a new
         // connection before the lease expires.
-        let database = Database::open(url, duration / 4).await?;
+        let database = Database::open(url, table, duration / 4).await?;
         Ok(Self { database: Arc::new(database), name: name.to_owned(), duration })
     }
 
@@ -130,7 +148,7 @@ impl Lease {
     ///
     /// This method is cancel safe.
     pub async fn holder(&self) -> Result<Option<Holder>, Error> {
-        let Some(row) = self.database.execute(Access::Read, READ, &[&self.name]).await? else {
+        let Some(row) = self.execute(Access::Read, READ, &[&self.name]).await? else {
             return Ok(None);
         };
         let millis: i64 = row.try_get("duration_millis")?;
@@ -140,6 +158,21 @@ impl Lease {
             fencing_token: row.try_get("token")?,
             heartbeats: row.try_get("heartbeats")?,
         }))
+    }
+
+    /// Runs one statement in a transaction of its own, and returns its row, if there is one.
+    ///
+    /// After an error, the transaction may or may not have been committed.
+    async fn execute(
+        &self,
+        access: Access,
+        statement: &str,
+        parameters: &[&str],
+    ) -> Result<Option<AnyRow>, Error> {
+        let mut transaction = self.database.begin(access).await?;
+        let mut rows = transaction.query(statement, parameters).await?;
+        transaction.commit().await?;
+        Ok(rows.pop())
     }
 }
 
@@ -255,12 +288,12 @@ impl Keeper {
             heartbeats = holder.heartbeats;
         }
 
-        let Lease { database, name, duration } = &self.lease;
+        let Lease { name, duration, .. } = &self.lease;
         let millis = duration.as_micros().div_ceil(1_000).to_string();
         let parameters: [&str; _] =
             [name, &self.holder, &millis, &token.to_string(), &heartbeats.to_string()];
         let sent_at = Instant::now();
-        let Some(row) = database.execute(Access::Write, ACQUIRE, &parameters).await? else {
+        let Some(row) = self.lease.execute(Access::Write, ACQUIRE, &parameters).await? else {
             return Ok(None);
         };
         Ok(Some(Acquired { token: row.try_get("token")?, expiry: sent_at + *duration }))
@@ -312,8 +345,7 @@ impl Keeper {
     }
 
     async fn update(&self, statement: &str, token: i64) -> Result<Option<AnyRow>, Error> {
-        let Lease { database, name, .. } = &self.lease;
-        database.execute(Access::Write, statement, &[name, &token.to_string()]).await
+        self.lease.execute(Access::Write, statement, &[&self.lease.name, &token.to_string()]).await
     }
 }
 

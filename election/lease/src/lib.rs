@@ -1,6 +1,5 @@
 #![doc = include_str!("../README.md")]
 
-mod connection;
 #[expect(clippy::disallowed_methods, reason = "a lease expires by the passing of time")]
 pub mod database;
 

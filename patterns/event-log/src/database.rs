@@ -14,12 +14,11 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use sql_connection::{Access, Database, Table};
 use sqlx::any::AnyRow;
 use sqlx::{Error, Row as _};
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::{self, Instant};
-
-use super::connection::{Access, Database};
 
 /// How often a waiting reader checks for events that another process has appended.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -32,6 +31,19 @@ const MAX_CONNECTIONS: usize = 10;
 const APPEND_LOCK: i64 = 7881;
 /// A lost position is reused with a chance of one in eight million, and 10^12 events fit in the log.
 const MAX_POSITION_STEP: i64 = 1 << 24;
+
+/// Increase this with every change that an older program would misunderstand.
+const FORMAT_VERSION: i64 = 1;
+/// `{now}` is replaced by the database's time in milliseconds since 1970.
+const SCHEMA: &str = "
+    CREATE TABLE events (
+        position BIGINT NOT NULL PRIMARY KEY,
+        stream TEXT NOT NULL,
+        version BIGINT NOT NULL,
+        time BIGINT NOT NULL DEFAULT ({now}),
+        body TEXT NOT NULL,
+        UNIQUE (stream, version)
+    )";
 
 const CURRENT_VERSION: &str = "SELECT coalesce(max(version), 0) FROM events WHERE stream = $1";
 const INSERT: &str = "
@@ -94,8 +106,15 @@ impl EventLog {
     ///
     /// This method is cancel safe.
     pub async fn open(url: &str) -> Result<Self, Error> {
+        let table = Table {
+            name: "events".to_owned(),
+            format_version: FORMAT_VERSION,
+            schema: SCHEMA,
+            placeholders: &[],
+            postgres_settings: "",
+        };
         Ok(Self {
-            database: Arc::new(Database::open(url, STATEMENT_TIMEOUT).await?),
+            database: Arc::new(Database::open(url, table, STATEMENT_TIMEOUT).await?),
             connections: Arc::new(Semaphore::new(MAX_CONNECTIONS)),
             appended: Arc::default(),
         })

@@ -1,8 +1,6 @@
 #![doc = include_str!("../README.md")]
 
 #[cfg(feature = "database")]
-mod connection;
-#[cfg(feature = "database")]
 pub mod database;
 pub mod log;
 

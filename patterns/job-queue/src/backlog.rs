@@ -10,12 +10,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value;
+use sql_connection::is_permanent;
 use sqlx::Error;
 use sqlx::any::AnyRow;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
-
-use super::connection::is_permanent;
 
 /// A batch is full when it reaches one of these limits. A larger one might time out every time.
 const MAX_BATCH_CALLS: usize = 1_000;

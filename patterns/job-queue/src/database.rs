@@ -10,7 +10,7 @@
 //! - `super::claim` renews a lease and ends it.
 //! - `super::backlog` groups calls into transactions.
 //! - `super::sql` has the schema and the statements.
-//! - `super::connection` talks to either backend.
+//! - The crate `sql_connection` talks to either backend.
 
 use std::fmt::Display;
 use std::marker::PhantomData;

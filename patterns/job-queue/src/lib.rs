@@ -2,12 +2,8 @@
 
 #[cfg(feature = "database")]
 mod backlog;
-#[expect(clippy::disallowed_methods, reason = "`Drop` cannot wait for space in a channel")]
-pub mod channel;
 #[cfg(feature = "database")]
 mod claim;
-#[cfg(feature = "database")]
-mod connection;
 #[cfg(feature = "database")]
 pub mod database;
 pub mod lock;

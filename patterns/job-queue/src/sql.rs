@@ -21,7 +21,7 @@
 
 use std::time::Duration;
 
-use super::connection::{Placeholder, Table};
+use sql_connection::{Placeholder, Table};
 
 pub(super) fn table(queue: &str) -> Table {
     Table {

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use sql_connection::{Access, Database, Transaction, is_permanent};
 use sqlx::any::AnyRow;
 use sqlx::{Error, Row as _};
 use tokio::sync::{mpsc, oneshot};
@@ -20,7 +21,6 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::backlog::{Backlog, Call, LeaseId, Result};
 use super::claim::{Claim, Policy, Request, WriterHandle};
-use super::connection::{Access, Database, Transaction, is_permanent};
 use super::sql::{self, millis};
 
 const RECONNECT_DELAY: Duration = Duration::from_millis(100);

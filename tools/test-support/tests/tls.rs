@@ -70,17 +70,11 @@ async fn assert_sql_recipes_connect() {
     let root_certificate = postgres.require_tls().await;
     let url = format!("{}?sslmode=verify-full", postgres.url());
 
-    let lease_page = read("election/lease/README.md");
-    let dependencies: Vec<_> = cargo_add_arguments(&lease_page).collect();
-
-    // The other two recipes connect with the same line for sqlx, so one program covers all three.
-    let sqlx = dependencies.iter().find(|line| line.starts_with("sqlx")).unwrap();
-    for recipe in ["event-log", "job-queue"] {
-        let page = read(&format!("patterns/{recipe}/README.md"));
-        assert!(page.contains(sqlx), "the page of {recipe} has a different line for sqlx");
-    }
-
-    let main = "mod connection; pub mod lease;
+    // The event log and the job queue also connect through `sql-connection`, so one program covers
+    // all three recipes.
+    let page = read("election/lease/README.md");
+    let dependencies = page.lines().filter_map(|line| line.strip_prefix("cargo add "));
+    let main = "
         #[tokio::main(flavor = \"current_thread\")]
         async fn main() {
             let url = std::env::args().nth(1).unwrap();
@@ -88,8 +82,6 @@ async fn assert_sql_recipes_connect() {
             lease::Lease::open(&url, \"report\", duration).await.unwrap();
         }";
     let program = NewCrate::new(dependencies, main);
-    program.write_source("lease.rs", &read("election/lease/src/database.rs"));
-    program.write_source("connection.rs", &read("election/lease/src/connection.rs"));
     program.assert_connects(&url, &root_certificate);
 }
 
@@ -166,11 +158,6 @@ fn assert_succeeds(command: &mut Command) {
 /// Reads a file of this repository.
 fn read(path: &str) -> String {
     fs::read_to_string(Path::new(ROOT).join(path)).unwrap()
-}
-
-/// Returns the arguments of each `cargo add` command in the text of a page.
-fn cargo_add_arguments(page: &str) -> impl Iterator<Item = &str> {
-    code_spans(page).filter_map(|code| code.strip_prefix("cargo add "))
 }
 
 /// Returns the pieces of text that are between backticks.

@@ -3,8 +3,6 @@
 //! `holds` reruns a test once for every point at which a future in `cancel_anywhere` can be
 //! dropped. `stall_anywhere` instead stops polling a future that stays alive. If that future holds
 //! something that its task then waits for, the task hangs, which is known as a futurelock.
-//!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 #![expect(clippy::disallowed_methods, reason = "the tests sleep on a paused clock")]
 
@@ -12,12 +10,10 @@ use std::pin::pin;
 use std::time::Duration;
 
 use cancel_anywhere::{Checker, Failure, cancel_anywhere, holds, stall_anywhere};
+use job_queue::Priority::Normal;
+use job_queue::{JobQueue, Lease, Policy};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
-
-use super::UNPOLLED_NEXT_HOLDS_A_JOB;
-use super::variant::Priority::Normal;
-use super::variant::{JobQueue, Lease, Policy};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -105,9 +101,10 @@ fn a_push_that_is_kept_but_not_polled_holds_on_to_a_slot() {
     assert_futurelock(&result.unwrap_err());
 }
 
+/// A job only leaves the queue while `next` is being polled.
 #[test]
-fn a_next_that_is_kept_but_not_polled_holds_on_to_a_job_only_in_the_channel_variant() {
-    let result = Checker::new().run(async || {
+fn a_next_that_is_kept_but_not_polled_holds_on_to_no_job() {
+    holds(async || {
         let queue = JobQueue::new(POLICY);
         let producer = queue.clone();
         tokio::spawn(async move { producer.push(Normal, 7).await });
@@ -118,10 +115,4 @@ fn a_next_that_is_kept_but_not_polled_holds_on_to_a_job_only_in_the_channel_vari
             assert_eq!(finish(queue.next().await), 7);
         }
     });
-
-    if UNPOLLED_NEXT_HOLDS_A_JOB {
-        assert_futurelock(&result.unwrap_err());
-    } else {
-        result.unwrap();
-    }
 }

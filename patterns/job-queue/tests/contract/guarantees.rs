@@ -2,18 +2,15 @@
 //!
 //! The clock is paused, so timeouts and retry delays take no real time. `tokio_test::task::spawn`
 //! wraps a future so that a test can poll it by hand.
-//!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use job_queue::Priority::{High, Low, Normal};
+use job_queue::{JobQueue, Lease, Policy, TrySendError};
 use tokio::task::yield_now;
 use tokio::time::{Instant, advance, timeout};
 use tokio_test::{assert_pending, assert_ready, task::spawn};
-
-use super::variant::Priority::{High, Low, Normal};
-use super::variant::{JobQueue, Lease, Policy, TrySendError};
 
 const SECOND: Duration = Duration::from_secs(1);
 const HOUR: Duration = Duration::from_hours(1);
@@ -279,18 +276,17 @@ async fn dropping_the_queue_drops_its_jobs() {
     drop(queue.next().await);
 
     drop(queue);
-    yield_now().await;
     assert_eq!(Arc::strong_count(&body), 1);
 }
 
-#[tokio::test]
+#[test]
 #[should_panic(expected = "capacity of at least 1")]
-async fn a_capacity_of_zero_panics() {
+fn a_capacity_of_zero_panics() {
     with_capacity(0);
 }
 
-#[tokio::test]
+#[test]
 #[should_panic(expected = "at least one attempt")]
-async fn zero_attempts_panic() {
+fn zero_attempts_panic() {
     JobQueue::<u32>::new(Policy { max_attempts: 0, ..POLICY });
 }

@@ -3,19 +3,16 @@
 //! Producers and workers push, cancel, finish, fail and panic at random. The workers report every
 //! attempt, and each job must end exactly once: either done or as a dead letter.
 //! `STRESS_SECONDS=180` makes the run longer.
-//!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::ops::Range;
 use std::time::{Duration, Instant};
 use std::{env, panic};
 
+use job_queue::{JobQueue, Policy, Priority};
 use tokio::sync::mpsc;
 use tokio::task::{JoinSet, yield_now};
 use tokio::time::timeout;
 use tokio_test::task::spawn;
-
-use super::variant::{JobQueue, Policy, Priority};
 
 const CAPACITY: usize = 3;
 const JOBS: usize = 60;

@@ -6,8 +6,6 @@
 //!
 //! The checker treats `consume_budget` in `next` as a yield, so it takes three preemptions to put
 //! another thread between a worker's check and its wait.
-//!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
@@ -16,8 +14,8 @@ use std::time::Duration;
 
 use interleave::{block_on, holds};
 
-use super::variant::Priority::High;
-use super::variant::{JobQueue, Policy};
+use crate::lock::Priority::High;
+use crate::lock::{JobQueue, Policy};
 
 const POLICY: Policy = Policy { capacity: 1, max_attempts: 1, retry_delay: Duration::ZERO };
 

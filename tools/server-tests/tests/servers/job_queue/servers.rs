@@ -1,8 +1,8 @@
 //! Tests what the job queue, the event log and the lease need from a database server.
 //!
-//! Each of the three has its own `connection.rs`, and these tests hold them to the same rules. They
-//! must refuse a server or a table that they cannot use safely, and keep working with few
-//! permissions, with TLS, behind a connection pooler and across a failover.
+//! All three connect through the crate `sql-connection`, so these are its tests too. They must
+//! refuse a server or a table that they cannot use safely, and keep working with few permissions,
+//! with TLS, behind a connection pooler and across a failover.
 
 use std::fs;
 use std::time::Duration;

@@ -1,12 +1,42 @@
-//! The table `leases` on SQLite or PostgreSQL, and transactions on it.
+//! Transactions on SQLite or PostgreSQL, for the recipes `event-log`, `job-queue` and `lease`.
 //!
-//! Three rules let them survive a pooler, a failover and a rolling deploy:
+//! A recipe describes its [`Table`], opens a [`Database`], and runs its statements in a
+//! [`Transaction`]. A program that uses one of the recipes does not need to add this crate.
+//!
+//! Three rules let the transactions survive a pooler, a failover and a rolling deploy:
 //!
 //! - Nothing outlives a transaction: no setting, no prepared statement and no lock. A pooler such
 //!   as pgbouncer can therefore give every transaction a different server connection.
 //! - A connection is only reused after a commit. An error, a timeout or a cancellation closes it,
 //!   which rolls back its transaction, and the next one looks for the current primary.
 //! - Every transaction starts by checking the table's row in `format_versions`.
+//!
+//! Nothing here repeats a transaction that has failed, because only the recipe knows whether that
+//! is safe. [`is_permanent`] tells it whether another attempt could succeed.
+//!
+//! # Examples
+//!
+//! ```no_run
+//! use std::time::Duration;
+//!
+//! use sql_connection::{Access, Database, Table};
+//!
+//! # async fn example() -> Result<(), sqlx::Error> {
+//! let table = Table {
+//!     name: "notes".to_owned(),
+//!     format_version: 1,
+//!     schema: "CREATE TABLE notes (time BIGINT NOT NULL, body TEXT NOT NULL)",
+//!     placeholders: &[],
+//!     postgres_settings: "",
+//! };
+//! let database = Database::open("sqlite:notes.db", table, Duration::from_secs(5)).await?;
+//!
+//! let mut transaction = database.begin(Access::Write).await?;
+//! transaction.query("INSERT INTO notes VALUES ({now}, $1)", &["buy milk"]).await?;
+//! transaction.commit().await?;
+//! # Ok(())
+//! # }
+//! ```
 
 use std::sync::Mutex;
 use std::time::Duration;
@@ -17,25 +47,19 @@ use sqlx::{AnyConnection, AssertSqlSafe, Connection as _, Error, Executor as _, 
 use tokio::time::{interval, timeout};
 
 const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
-/// The number is arbitrary, but all processes that create `format_versions` must use the same one.
+/// The number is arbitrary, but all processes that create tables must use the same one.
 const CREATE_LOCK: i64 = 7879;
 
-/// Increase this with every change that an older program would misunderstand.
-const FORMAT_VERSION: i64 = 1;
-/// `token` is the fencing token. `heartbeats` is 0 while the lease is free.
-const SCHEMA: &str = "
-    CREATE TABLE leases (
-        name TEXT PRIMARY KEY,
-        token BIGINT NOT NULL,
-        heartbeats BIGINT NOT NULL,
-        holder TEXT NOT NULL,
-        duration_millis BIGINT NOT NULL
-    )";
+const NOW: Placeholder = Placeholder {
+    word: "{now}",
+    postgres: "CAST(extract(epoch FROM statement_timestamp()) * 1000 AS BIGINT)",
+    sqlite: "CAST(unixepoch('subsec') * 1000 AS BIGINT)",
+};
 
 const RECORD_VERSION: &str = "
     CREATE TABLE IF NOT EXISTS format_versions (name TEXT PRIMARY KEY, version BIGINT NOT NULL);
-    INSERT INTO format_versions VALUES ('leases', {version}) ON CONFLICT DO NOTHING";
-const READ_VERSION: &str = "SELECT version FROM format_versions WHERE name = 'leases'";
+    INSERT INTO format_versions VALUES ('{table}', {version}) ON CONFLICT DO NOTHING";
+const READ_VERSION: &str = "SELECT version FROM format_versions WHERE name = '{table}'";
 
 /// Returns the reason why a PostgreSQL server could lose a commit, if there is one.
 const FIND_UNSAFE_SETTING: &str = "
@@ -84,16 +108,45 @@ const TRANSIENT_SQLSTATE_CLASSES: [&str; 7] = [
     "58", // System error, such as an I/O error.
 ];
 
+/// The table that a recipe keeps its data in.
+#[derive(Debug)]
+pub struct Table {
+    /// The table's name. It replaces `{table}` in statements, so it must be safe without quotes.
+    pub name: String,
+    /// Increase this with every change that an older program would misunderstand.
+    pub format_version: i64,
+    /// The statements that create the table and its indexes.
+    pub schema: &'static str,
+    /// The words to replace in statements, in addition to `{table}` and `{now}`.
+    pub placeholders: &'static [Placeholder],
+    /// `SET LOCAL` statements for every transaction on PostgreSQL.
+    pub postgres_settings: &'static str,
+}
+
+/// A word in a statement that is replaced by each backend's own syntax.
+#[derive(Debug)]
+pub struct Placeholder {
+    /// The text to replace, wherever it occurs.
+    pub word: &'static str,
+    /// Its replacement on PostgreSQL.
+    pub postgres: &'static str,
+    /// Its replacement on SQLite.
+    pub sqlite: &'static str,
+}
+
 /// What a transaction is going to do. On SQLite, writers take turns.
-#[derive(Clone, Copy)]
-pub(super) enum Access {
+#[derive(Clone, Copy, Debug)]
+pub enum Access {
+    /// It only reads.
     Read,
+    /// It may write.
     Write,
 }
 
-/// A database, and the idle connections to it.
-pub(super) struct Database {
+/// One table in a database, and the idle connections to it.
+pub struct Database {
     url: String,
+    table: Table,
     is_postgres: bool,
     /// How long connecting, or any one statement, may take.
     timeout: Duration,
@@ -101,14 +154,27 @@ pub(super) struct Database {
 }
 
 /// An open transaction. Dropping it closes the connection, which rolls it back.
-struct Transaction<'a> {
+#[derive(Debug)]
+pub struct Transaction<'a> {
     database: &'a Database,
     connection: AnyConnection,
 }
 
 impl Database {
     /// Checks the server's settings and the table's format, and creates the table if it is missing.
-    pub(super) async fn open(url: &str, timeout: Duration) -> Result<Self, Error> {
+    ///
+    /// `url` is `sqlite:app.db` or `postgres://user:password@host/database`. `timeout` is how long
+    /// connecting, or any one statement, may take once the database is open.
+    ///
+    /// # Errors
+    ///
+    /// If the database is unavailable, if its settings would let it lose commits, or if the table
+    /// has another format version.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    pub async fn open(url: &str, table: Table, timeout: Duration) -> Result<Self, Error> {
         install_default_drivers();
         let is_postgres = url.starts_with("postgres");
         let mut url = url.to_owned();
@@ -116,7 +182,8 @@ impl Database {
             // This makes SQLite create the file if it is missing.
             url += "?mode=rwc";
         }
-        let database = Self { url, is_postgres, timeout: OPEN_TIMEOUT, idle: Mutex::default() };
+        let database =
+            Self { url, table, is_postgres, timeout: OPEN_TIMEOUT, idle: Mutex::default() };
 
         let mut transaction = database.connect().await?;
         transaction.query(&database.begin_statement(Access::Write), &[]).await?;
@@ -133,24 +200,20 @@ impl Database {
         Ok(Self { timeout, idle, ..database })
     }
 
-    /// Runs one statement in a transaction of its own, and returns its row, if there is one.
-    ///
-    /// After an error, the transaction may or may not have been committed.
-    pub(super) async fn execute(
-        &self,
-        access: Access,
-        statement: &str,
-        parameters: &[&str],
-    ) -> Result<Option<AnyRow>, Error> {
-        let mut transaction = self.begin(access).await?;
-        let mut rows = transaction.query(statement, parameters).await?;
-        transaction.query("COMMIT", &[]).await?;
-        self.idle.lock().unwrap().push(transaction.connection);
-        Ok(rows.pop())
-    }
-
     /// Starts a transaction, unless the table has been converted to another format since `open`.
-    async fn begin(&self, access: Access) -> Result<Transaction<'_>, Error> {
+    ///
+    /// It opens a new connection if none is idle, so the caller must limit how many transactions
+    /// run at once.
+    ///
+    /// # Errors
+    ///
+    /// If the database fails or times out, if the server is a standby, or if the table has another
+    /// format version.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    pub async fn begin(&self, access: Access) -> Result<Transaction<'_>, Error> {
         let idle = self.idle.lock().unwrap().pop();
         if let Some(connection) = idle {
             let mut transaction = Transaction { database: self, connection };
@@ -199,16 +262,17 @@ impl Database {
         )
     }
 
-    fn check_version(found: Option<i64>) -> Result<(), Error> {
+    fn check_version(&self, found: Option<i64>) -> Result<(), Error> {
+        let Table { name, format_version, .. } = &self.table;
         let message = match found {
-            Some(version) if version == FORMAT_VERSION => return Ok(()),
+            Some(version) if version == *format_version => return Ok(()),
             Some(version) => format!(
-                "the table `leases` has format version {version}, but this program only knows \
-                version {FORMAT_VERSION}: run a program that matches the table"
+                "the table `{name}` has format version {version}, but this program only knows \
+                version {format_version}: run a program that matches the table"
             ),
-            None => String::from(
-                "the table `leases` has no format version, so it belongs to another program or \
-                to an older one: convert it, or use another database",
+            None => format!(
+                "the table `{name}` has no format version, so it belongs to another program or \
+                to an older one: convert it, or use another database"
             ),
         };
         Err(Error::Configuration(message.into()))
@@ -217,8 +281,28 @@ impl Database {
 
 impl Transaction<'_> {
     /// Runs a statement with `$1`, `$2` and so on, or several statements without parameters.
-    async fn query(&mut self, statement: &str, parameters: &[&str]) -> Result<Vec<AnyRow>, Error> {
-        let Database { is_postgres, timeout, .. } = self.database;
+    ///
+    /// `{table}` stands for the table's name, and `{now}` for the database's time in milliseconds
+    /// since 1970. The table's own placeholders are replaced too.
+    ///
+    /// # Errors
+    ///
+    /// If the statement fails or times out. Drop the transaction in that case.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, the statement may still run, so drop the transaction too.
+    pub async fn query(
+        &mut self,
+        statement: &str,
+        parameters: &[&str],
+    ) -> Result<Vec<AnyRow>, Error> {
+        let Database { table, is_postgres, timeout, .. } = self.database;
+        let mut statement = statement.replace("{table}", &table.name);
+        for Placeholder { word, postgres, sqlite } in table.placeholders.iter().chain([&NOW]) {
+            statement = statement.replace(word, if *is_postgres { postgres } else { sqlite });
+        }
+
         let rows = if parameters.is_empty() {
             self.connection.fetch_all(sqlx::raw_sql(AssertSqlSafe(statement)))
         } else {
@@ -232,11 +316,45 @@ impl Transaction<'_> {
         with_timeout(*timeout, rows).await
     }
 
+    /// Waits until no other writing transaction holds the lock with this number, and takes it.
+    ///
+    /// On SQLite this does nothing, because writers already take turns.
+    ///
+    /// # Errors
+    ///
+    /// If the database fails or times out. Drop the transaction in that case.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, the lock may still be taken, so drop the transaction too.
+    pub async fn lock(&mut self, number: i64) -> Result<(), Error> {
+        if self.database.is_postgres {
+            self.query(&format!("SELECT 1 FROM pg_advisory_xact_lock({number})"), &[]).await?;
+        }
+        Ok(())
+    }
+
+    /// Commits, and keeps the connection for another transaction.
+    ///
+    /// # Errors
+    ///
+    /// If the database fails or times out. The transaction may or may not have been committed.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, the transaction may or may not be committed.
+    pub async fn commit(mut self) -> Result<(), Error> {
+        self.query("COMMIT", &[]).await?;
+        self.database.idle.lock().unwrap().push(self.connection);
+        Ok(())
+    }
+
     /// Runs `BEGIN`, and checks the server's role and the table's format in the same round trip.
     async fn begin(&mut self, access: Access) -> Result<(), Error> {
         let database = self.database;
         let mut statements = database.begin_statement(access);
         if database.is_postgres {
+            statements += database.table.postgres_settings;
             statements += "SELECT 1 AS is_standby WHERE pg_is_in_recovery();";
         }
         let rows = self.query(&(statements + READ_VERSION), &[]).await?;
@@ -244,12 +362,12 @@ impl Transaction<'_> {
         // The rows of all statements arrive in one list. The `is_standby` query returns a row only
         // on a standby, and runs before `READ_VERSION`, so the first row's column name tells which
         // of the two it came from.
-        let Some(row) = rows.first() else { return Database::check_version(None) };
+        let Some(row) = rows.first() else { return database.check_version(None) };
         if row.try_column("is_standby").is_ok() {
             // It may be about to be promoted, but until then its data can be out of date.
             return Err(io::Error::other("the server is a standby").into());
         }
-        Database::check_version(row.try_get("version")?)
+        database.check_version(row.try_get("version")?)
     }
 
     async fn check_settings(&mut self) -> Result<(), Error> {
@@ -264,23 +382,22 @@ impl Transaction<'_> {
     ///
     /// It looks for the table first, because even `IF NOT EXISTS` needs the permission to create.
     async fn create_table_if_missing(&mut self) -> Result<(), Error> {
-        if self.database.is_postgres {
-            // Processes that start together take turns. On SQLite, `BEGIN IMMEDIATE` has done that.
-            self.query(&format!("SELECT 1 FROM pg_advisory_xact_lock({CREATE_LOCK})"), &[]).await?;
-        }
+        let table = &self.database.table;
+        // Processes that start together take turns. On SQLite, `BEGIN IMMEDIATE` has done that.
+        self.lock(CREATE_LOCK).await?;
 
-        if !self.has_table("leases").await? {
-            let version = FORMAT_VERSION.to_string();
+        if !self.has_table(&table.name).await? {
+            let version = table.format_version.to_string();
             self.query(&RECORD_VERSION.replace("{version}", &version), &[]).await?;
-            self.query(SCHEMA, &[]).await?;
+            self.query(table.schema, &[]).await?;
         }
 
         if !self.has_table("format_versions").await? {
-            return Database::check_version(None);
+            return self.database.check_version(None);
         }
         let rows = self.query(READ_VERSION, &[]).await?;
         let version = rows.first().map(|row| row.try_get("version")).transpose()?;
-        Database::check_version(version)
+        self.database.check_version(version)
     }
 
     async fn has_table(&mut self, name: &str) -> Result<bool, Error> {
@@ -311,7 +428,7 @@ impl Transaction<'_> {
 /// Leaves out the URL, which may contain a password.
 impl fmt::Debug for Database {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_struct("Database").finish_non_exhaustive()
+        formatter.debug_struct("Database").field("table", &self.table.name).finish_non_exhaustive()
     }
 }
 
@@ -319,7 +436,7 @@ impl fmt::Debug for Database {
 /// constraint.
 ///
 /// Outages, failovers, lock conflicts and full disks are temporary, so it returns `false` for them.
-pub(super) fn is_permanent(error: &Error) -> bool {
+pub fn is_permanent(error: &Error) -> bool {
     let Error::Database(error) = error else {
         return matches!(error, Error::Configuration(_) | Error::ColumnDecode { .. });
     };
