@@ -5,6 +5,7 @@
 
 #![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
 
+mod adapter;
 mod message_counts;
 mod mistakes;
 mod model_check;

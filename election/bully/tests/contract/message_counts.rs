@@ -7,9 +7,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bully::{Message, NodeId};
+use election_tests::Election;
+use election_tests::simulation::{all_agree, ms, new_world};
 use simnet::Link;
 
-use crate::simulation::{all_agree, ms, new_world};
+use crate::adapter::Bully;
 
 const SEED: u64 = 1;
 /// The leader sends a heartbeat every 2 such delays, and a follower times out after 5.
@@ -20,7 +22,7 @@ const MAX_DELAY: Duration = Duration::from_secs(1);
 fn count_messages(nodes: NodeId, initiators: &BTreeSet<NodeId>) -> u64 {
     let ids: Vec<_> = (1..=nodes).collect();
     let leader = nodes;
-    let mut world = new_world(SEED, &ids, MAX_DELAY);
+    let mut world = new_world::<Bully>(SEED, &ids, MAX_DELAY);
     world.set_links(Link::with_delay(ms(1)..=ms(3)));
     world.start_all();
 

@@ -4,15 +4,17 @@
 //! heartbeat. Each node forwards it to its successor, and skips one that does not acknowledge it.
 //! `world_with_leader` simulates five nodes that have elected node 5.
 
+use election_tests::Election;
+use election_tests::simulation::{assert_stable_for, ms, world_with_leader};
 use ring::{Claim, Core, Message, Token};
 
-use crate::simulation::{RECOVERY_TIME, assert_stable_for, ms, world_with_leader};
+use crate::adapter::Ring;
 
 #[test]
 fn the_claim_of_a_crashed_leader_stops_circling() {
-    let mut world = world_with_leader();
+    let mut world = world_with_leader::<Ring>();
     world.crash(5);
-    world.run_for(RECOVERY_TIME);
+    world.run_for(Ring::RECOVERY_TIME);
     assert_stable_for(&mut world, ms(1_000));
 
     for (id, machine) in world.nodes() {

@@ -5,6 +5,7 @@
 
 #![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
 
+mod adapter;
 mod forwarding;
 mod message_counts;
 mod mistakes;

@@ -3,10 +3,11 @@
 //! A claim is the message with which a node runs for leader or announces that it has won. All nodes
 //! start at once, on a simulated network that loses no messages.
 
+use election_tests::simulation::{all_agree, ms, new_world};
 use ring::{Message, NodeId};
 use simnet::Link;
 
-use crate::simulation::{all_agree, ms, new_world};
+use crate::adapter::Ring;
 
 #[derive(Default)]
 struct Claims {
@@ -18,7 +19,7 @@ fn count_claims(ring: &[NodeId]) -> Claims {
     // The run ends long before any timeout, so no claim is repeated.
     let seed = 1;
     let max_delay = ms(1_000);
-    let mut world = new_world(seed, ring, max_delay);
+    let mut world = new_world::<Ring>(seed, ring, max_delay);
     world.set_links(Link::with_delay(ms(1)..=ms(1)));
     world.start_all();
     world.run_for(ms(500));

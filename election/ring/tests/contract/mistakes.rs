@@ -1,8 +1,9 @@
 //! Well-known bugs in ring elections. Each test passes by showing the wrong outcome.
 
-use ring::Core;
+use election_tests::Election;
+use election_tests::simulation::{ms, new_world};
 
-use crate::simulation::{RECOVERY_TIME, ms, new_world};
+use crate::adapter::Ring;
 
 /// An id that has made this many hops is taken to circle forever.
 const MAX_HOPS: usize = 1_000;
@@ -51,10 +52,10 @@ fn the_id_of_a_crashed_node_circles_forever() {
 fn nodes_that_disagree_on_the_order_elect_no_leader() {
     let seed = 1;
     let max_delay = ms(2);
-    let mut world = new_world(seed, &[1, 2, 3], max_delay);
+    let mut world = new_world::<Ring>(seed, &[1, 2, 3], max_delay);
     world.start_all();
-    world.call(2, |machine, _, _| machine.core = Core::new(2, [3, 2, 1], max_delay, 0));
+    world.call(2, |machine, _, _| machine.core = Ring::new(2, &[3, 2, 1], max_delay, 0));
 
-    world.run_for(10 * RECOVERY_TIME);
+    world.run_for(10 * Ring::RECOVERY_TIME);
     assert!(world.nodes().all(|(_, machine)| machine.core.leader().is_none()));
 }
