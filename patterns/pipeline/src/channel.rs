@@ -1,9 +1,10 @@
 //! A pipeline stage built on channels.
 //!
-//! A feeder thread owns the input. For each item it creates a one-shot channel for the result. The
-//! sending half goes to a worker along with the item, and the receiving half goes to the consumer
-//! through a *channel of channels*. Workers finish in any order, but the consumer reads the
-//! receivers one after another, so it sees the results in input order.
+//! A feeder thread owns the input. For each item it creates a one-shot channel for the result,
+//! which has a capacity of one so that sending never blocks. The sending half goes to a worker
+//! along with the item, and the receiving half goes to the consumer through a *channel of
+//! channels*. Workers finish in any order, but the consumer reads the receivers one after another,
+//! so it sees the results in input order.
 //!
 //! The channel of channels is bounded, and the feeder sends into it before it reads an item. That
 //! limits how far the stage can run ahead of the consumer (backpressure).
@@ -24,7 +25,7 @@ use flume::{Receiver, Sender, bounded};
 #[must_use = "the stage stops as soon as it is dropped"]
 pub struct Stage<T, E> {
     /// One receiver per item, in input order. `None` once the stage is closed.
-    pending: Option<Receiver<oneshot::Receiver<Outcome<T, E>>>>,
+    pending: Option<Receiver<Receiver<Outcome<T, E>>>>,
     cutoff: Arc<Cutoff>,
     threads: Vec<JoinHandle<()>>,
 }
@@ -126,6 +127,9 @@ impl<T, E> Stage<T, E> {
     ///
     /// They must be dropped right away, because the input may be blocked until one of them releases
     /// a permit or a buffer. A result that is sent later finds no receiver, and is dropped too.
+    ///
+    /// A flume channel keeps its message until both halves are gone. That is soon enough, because
+    /// each sender is dropped right after it has sent its result.
     fn close(&mut self) {
         self.cutoff.lower_to(0);
         if let Some(pending) = self.pending.take() {
@@ -152,18 +156,18 @@ enum Outcome<T, E> {
 struct Job<A, B, E> {
     index: u64,
     item: A,
-    result: oneshot::Sender<Outcome<B, E>>,
+    result: Sender<Outcome<B, E>>,
 }
 
 /// Turns the input into jobs. Returning drops the job sender, which makes the workers exit.
 fn feed<A, B, E>(
     mut input: impl Iterator<Item = Result<A, E>>,
     jobs: &Sender<Job<A, B, E>>,
-    pending: &Sender<oneshot::Receiver<Outcome<B, E>>>,
+    pending: &Sender<Receiver<Outcome<B, E>>>,
     cutoff: &Cutoff,
 ) {
     for index in 0.. {
-        let (result, receiver) = oneshot::channel();
+        let (result, receiver) = bounded(1);
         let queued = pending.send(receiver);
         // Checked after sending, so that a receiver which `close` has missed never gets a result.
         if queued.is_err() || cutoff.excludes(index) {

@@ -12,7 +12,7 @@ pub use interleave::*;
 pub mod crates {
     pub use crate as interleave;
     pub use {cancel_anywhere, shuttle_tokio, simnet, tokio_test, tracing, tracing_subscriber};
-    pub use {crossbeam_channel, fastrand, flume, futures_util, oneshot};
+    pub use {crossbeam_channel, fastrand, flume, futures_util};
     pub use {parking_lot, scopeguard, tokio};
 }
 

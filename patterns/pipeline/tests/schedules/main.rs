@@ -10,14 +10,6 @@
 extern crate interleave as flume;
 extern crate interleave as parking_lot;
 extern crate interleave as std;
-// The checker has no one-shot channel, so this test crate provides one under that name.
-extern crate self as oneshot;
-
-use interleave::{Receiver, Sender};
-
-fn channel<T>() -> (Sender<T>, Receiver<T>) {
-    interleave::bounded(1)
-}
 
 #[path = "."]
 mod channel {
@@ -38,6 +30,7 @@ mod mistakes;
 /// A result's destructor waits until the input is dropped, for which the worker needs the lock.
 #[test]
 fn a_slow_destructor_does_not_hold_up_the_workers_in_the_lock_variant() {
+    use interleave::{Receiver, bounded};
     use lock::variant::{Limits, stage};
 
     struct WaitsForInput(Receiver<()>);
@@ -49,7 +42,7 @@ fn a_slow_destructor_does_not_hold_up_the_workers_in_the_lock_variant() {
     }
 
     interleave::holds(0, || {
-        let (held, closed) = channel();
+        let (held, closed) = bounded(1);
         let input = std::iter::repeat_with(move || {
             let _ = &held; // This moves the sender into the closure.
             Ok::<_, ()>(WaitsForInput(closed.clone()))

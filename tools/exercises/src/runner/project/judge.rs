@@ -17,7 +17,7 @@ use crate::process::{self, Cancel};
 
 /// The crates that `project_crates::crates` re-exports.
 const CRATES: &str = "cancel_anywhere crossbeam_channel fastrand flume futures_util interleave \
-    oneshot parking_lot scopeguard shuttle_tokio simnet tokio tokio_test tracing tracing_subscriber";
+    parking_lot scopeguard shuttle_tokio simnet tokio tokio_test tracing tracing_subscriber";
 
 /// After this time, the reader is told which test is taking so long.
 const SLOW_TEST: Duration = Duration::from_secs(2);
