@@ -84,6 +84,12 @@ const FIND_UNSAFE_SETTING: &str = "
             'ALTER DATABASE name SET cookbook.allow_asynchronous_standby = on'
     END";
 
+/// SQLite's primary result codes for a database that another connection is using.
+const SQLITE_LOCK_CODES: [u32; 2] = [
+    5,  // SQLITE_BUSY: another connection has locked the database.
+    15, // SQLITE_PROTOCOL: the connection kept losing the race for a lock.
+];
+
 /// SQLite's primary result codes for errors that may go away if the caller tries again.
 const TRANSIENT_SQLITE_CODES: [u32; 8] = [
     5,  // SQLITE_BUSY: another connection has locked the database.
@@ -119,7 +125,7 @@ pub struct Table {
     pub schema: &'static str,
     /// The words to replace in statements, in addition to `{table}` and `{now}`.
     pub placeholders: &'static [Placeholder],
-    /// `SET LOCAL` statements for every transaction on PostgreSQL.
+    /// `SET LOCAL` statements for every transaction on PostgreSQL. Each must end with a semicolon.
     pub postgres_settings: &'static str,
 }
 
@@ -418,8 +424,8 @@ impl Transaction<'_> {
             retries.tick().await;
             match self.query("PRAGMA journal_mode = WAL", &[]).await {
                 Ok(_) => return Ok(()),
-                Err(error) if is_permanent(&error) => return Err(error),
-                Err(_locked) => {}
+                Err(error) if is_locked(&error) => {}
+                Err(error) => return Err(error),
             }
         }
     }
@@ -443,12 +449,21 @@ pub fn is_permanent(error: &Error) -> bool {
     let code = error.code().unwrap_or_default();
 
     if error.try_downcast_ref::<sqlx::sqlite::SqliteError>().is_some() {
-        // SQLite reports an extended result code, whose low byte is the primary code.
-        let primary_code = code.parse::<u32>().unwrap_or_default() & 0xff;
-        !TRANSIENT_SQLITE_CODES.contains(&primary_code)
+        !TRANSIENT_SQLITE_CODES.contains(&primary_code(&code))
     } else {
         !TRANSIENT_SQLSTATE_CLASSES.iter().any(|class| code.starts_with(class))
     }
+}
+
+/// Returns whether SQLite has failed only because another connection is using the database.
+fn is_locked(error: &Error) -> bool {
+    let Error::Database(error) = error else { return false };
+    SQLITE_LOCK_CODES.contains(&primary_code(&error.code().unwrap_or_default()))
+}
+
+/// SQLite reports an extended result code, whose low byte is the primary code.
+fn primary_code(extended_code: &str) -> u32 {
+    extended_code.parse::<u32>().unwrap_or_default() & 0xff
 }
 
 async fn with_timeout<T>(
