@@ -14,11 +14,11 @@ use mdbook_renderer::book::{Book, BookItem, Chapter};
 use mdbook_renderer::config::Config;
 use mdbook_renderer::{RenderContext, Renderer as _};
 
-use crate::contents::{self, CHECKERS, FRONT_PAGE};
+use crate::contents::{self, FRONT_PAGE};
 use crate::html::{self, Site};
-use crate::repository::{GROUPS, files, path_to_root, recipes, with_slashes};
+use crate::repository::{files, path_to_root, with_slashes};
 use crate::source::{self, Page};
-use crate::{front, lab, links, mistake, record, search, trace, why};
+use crate::{front, item_links, lab, links, mistake, search, trace, why};
 
 /// mdBook copies its list of all pages for each one that it renders, so several short runs are
 /// faster than a long one.
@@ -75,7 +75,7 @@ fn llms_txt(pages: &[ListedPage]) -> String {
 
 const LLMS_INTRODUCTION: &str = "# Concurrency Cookbook
 
-> Concurrency patterns in Rust: each as one file to copy, with its guarantees, common mistakes and alternatives.
+> Concurrency patterns in Rust: each a small crate, with its guarantees, common mistakes and alternatives.
 
 ## Pages
 
@@ -119,43 +119,20 @@ fn sidebar_script(site: &Site) -> anyhow::Result<String> {
     site.keys().find(|path| path.starts_with("toc-")).cloned().context("the sidebar has changed")
 }
 
-/// Collects the section "Common mistakes" of every recipe and checker, for a page in `docs`.
-fn mistakes(root: &Path) -> anyhow::Result<String> {
-    let mut pages = recipes(root, &GROUPS);
-    pages.extend(CHECKERS.iter().map(PathBuf::from));
-
-    let mut all = String::new();
-    for page in pages {
-        let text = fs::read_to_string(root.join(&page))?;
-        let Some((_, section)) = text.split_once("## Common mistakes\n") else { continue };
-        let section = section.split("\n## ").next().unwrap_or_default();
-        let section = html::without(section, "<!-- keywords:", "-->");
-        let title = text.lines().next().unwrap_or_default().trim_start_matches("# ");
-
-        // The section's relative links must now start at `docs`.
-        let folder = format!("../{}/", page.parent().unwrap_or(&page).display());
-        let section = section.trim().replace("](", &format!("]({folder}"));
-        let section = section.replace(&format!("{folder}https:"), "https:");
-        all += &format!("## [{title}]({folder})\n\n{section}\n\n");
-    }
-    Ok(all)
-}
-
-/// Reads a page, fills in its generated parts, and collects the files that it links to.
+/// Reads a page, adapts it to the book, and collects the files that it links to.
 fn chapter(root: &Path, path: &Path, linked: &mut LinkedFiles) -> anyhow::Result<Chapter> {
     let text = fs::read_to_string(root.join(path))?;
-    let text = without_front_matter(&text);
+    let text = item_links::for_book(without_front_matter(&text));
     let title = text.lines().find_map(|line| line.strip_prefix("# ")).unwrap_or("Untitled");
     let folder = path.parent().unwrap_or(Path::new(""));
 
-    let content = html::without(text, "<!-- github only -->", "<!-- end -->");
-    let mut content = fill_placeholders(root, content)?;
+    let mut content = for_readers_of_the_book(&text);
     if path == Path::new(FRONT_PAGE) {
         content = front::page(&content);
     }
     let content = inline_svg_images(&root.join(folder), &content)?;
 
-    for file in links::linked_files(root, folder, text) {
+    for file in links::linked_files(root, folder, &text) {
         linked.add(root, file, &format!("[{title}](ROOT/{})", path.display()))?;
     }
     Ok(Chapter::new(&title.replace('`', ""), content, path, Vec::new()))
@@ -167,18 +144,13 @@ fn without_front_matter(page: &str) -> &str {
     parts.map_or(page, |(_front_matter, body)| body)
 }
 
-/// Replaces the comments that stand for generated text.
-fn fill_placeholders(root: &Path, mut content: String) -> anyhow::Result<String> {
-    type Generator = fn(&Path) -> anyhow::Result<String>;
-
-    let generators: [(&str, Generator); 2] =
-        [("<!-- measured -->", record::tables), ("<!-- mistakes -->", mistakes)];
-    for (placeholder, generate) in generators {
-        if content.contains(placeholder) {
-            content = content.replace(placeholder, &generate(root)?);
-        }
+/// Removes what is only for readers on GitHub, and reveals what a comment hides from them.
+fn for_readers_of_the_book(page: &str) -> String {
+    let mut text = html::without(page, "<!-- github only -->", "<!-- end -->");
+    for hidden in html::between(page, "<!-- book only: ", " -->") {
+        text = text.replace(&format!("<!-- book only: {hidden} -->"), hidden);
     }
-    Ok(content)
+    text
 }
 
 /// The files that pages link to, by their paths.

@@ -7,6 +7,9 @@ use crate::record::Runs;
 /// A phone shows a chart of this width without shrinking it.
 pub(crate) const WIDTH: f64 = 360.0;
 
+/// The width in pixels on GitHub, which would otherwise stretch a chart across the whole page.
+const SHOWN_WIDTH: u32 = 440;
+
 /// The colors for readers outside the book, which has its own.
 const STYLE: &str = "\
 <style>
@@ -68,7 +71,8 @@ pub(crate) fn text(x: f64, y: f64, anchor: &str, class: &str, content: &str) -> 
 /// Wraps the elements of a chart, and puts its title at the top.
 pub(crate) fn document(title: &str, height: f64, elements: &str) -> String {
     format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {height}\" role=\"img\">\n\
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {height}\" \
+         width=\"{SHOWN_WIDTH}\" role=\"img\">\n\
          <title>{title}</title>\n{STYLE}\
          <g font-family=\"sans-serif\" font-size=\"12\">\n\
          <text x=\"4\" y=\"18\" font-size=\"14\" class=\"cb-ink\">{title}</text>\n\

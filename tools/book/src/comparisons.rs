@@ -20,10 +20,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::record::{self, Record, Runs};
 use crate::repository::{GROUPS, recipes};
-use crate::service;
+use crate::{mistake, service};
 
 /// The pages with generated text, besides those of the recipes.
-pub(crate) const PAGES: [&str; 2] = ["docs/channel-or-lock.md", "docs/costs.md"];
+pub(crate) const PAGES: [&str; 4] =
+    ["docs/channel-or-lock.md", "docs/costs.md", "docs/faults.md", "docs/measured.md"];
 
 /// The version of the records' format.
 const FORMAT: u32 = 1;
@@ -112,6 +113,8 @@ impl Comparisons {
                 "patterns" => self.patterns_table(root)?,
                 "patterns' origin" => self.recipes.describe_origin(),
                 "winners" => self.winners(page)?,
+                "measured" => record::tables(root)?,
+                "mistakes" => mistake::list(root)?,
                 "failovers" => self.recipes.failover_table(),
                 "service" => {
                     format!("{}\n{}\n", service::table(&self.service.rows), self.service.origin)

@@ -1,7 +1,4 @@
 //! Turns links between the repository's files into links between the book's pages, and checks them.
-//!
-//! A link to a Rust item names it, as in `src/lock.rs#acquire`. GitHub then opens the file, and the
-//! book opens it at the line that declares the item.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -145,11 +142,7 @@ fn resolve(from: &str, url: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
-    use std::path::PathBuf;
-
     use super::*;
-    use crate::source::declared;
 
     fn site(index: &str) -> Site {
         let pages = [
@@ -192,41 +185,5 @@ mod tests {
             "[a](src/lock.rs#x) [b](../rw-lock/README.md) [c](https://a.b/c.rs) [d](gone.rs)";
         let files = linked_files(&root, Path::new("patterns/semaphore"), text);
         assert_eq!(files, ["patterns/semaphore/src/lock.rs"]);
-    }
-
-    /// Building the book checks only its own pages, and GitHub shows the other files too.
-    #[test]
-    fn every_item_that_a_markdown_file_links_to_exists() {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-        let mut checked = 0;
-        let mut broken = Vec::new();
-        for page in markdown_files(&root) {
-            let text = fs::read_to_string(&page).unwrap();
-            for target in html::between(&text, "](", ")").filter(|url| !url.contains("://")) {
-                let Some((stem, item)) = target.split_once(".rs#") else { continue };
-                let file = page.with_file_name(format!("{stem}.rs"));
-                let code = fs::read_to_string(file).unwrap_or_default();
-                if !code.lines().any(|line| declared(line) == Some(item)) {
-                    let page = page.strip_prefix(&root).unwrap();
-                    broken.push(format!("{}: {target}", page.display()));
-                }
-                checked += 1;
-            }
-        }
-        assert!(broken.is_empty(), "these links name no item of their file: {broken:#?}");
-        assert!(checked > 300, "only {checked} links were found");
-    }
-
-    fn markdown_files(folder: &Path) -> Vec<PathBuf> {
-        let mut found = Vec::new();
-        for entry in fs::read_dir(folder).unwrap() {
-            let path = entry.unwrap().path();
-            if path.is_dir() && !path.ends_with("target") && !path.ends_with(".git") {
-                found.extend(markdown_files(&path));
-            } else if path.extension().is_some_and(|extension| extension == "md") {
-                found.push(path);
-            }
-        }
-        found
     }
 }

@@ -6,6 +6,7 @@ mod comparisons;
 mod contents;
 mod front;
 mod html;
+mod item_links;
 mod lab;
 mod links;
 mod mistake;
@@ -38,7 +39,7 @@ cargo run --release -- --port 8000        on another port
 cargo run --release -- build FOLDER       writes the book into a folder, for a web server
 cargo run --release -- report NAME..      measures for some minutes, and draws the charts; the names
                                           are recipes, study and service
-cargo run --release -- redraw             updates the charts and generated text without measuring
+cargo run --release -- redraw             updates the charts, generated text and links to code
 ";
 
 fn main() -> ExitCode {

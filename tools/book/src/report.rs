@@ -10,8 +10,8 @@ use anyhow::{Context as _, bail, ensure};
 
 use crate::comparisons::{Comparisons, Origin, PAGES};
 use crate::record::{self, is_ours};
-use crate::repository::{GROUPS, recipes};
-use crate::{chart, plot, service};
+use crate::repository::{GROUPS, markdown_files, recipes};
+use crate::{chart, item_links, plot, service};
 
 /// The number of separate runs, each a process of its own, that a variant has to win.
 const RUNS: usize = 3;
@@ -33,7 +33,7 @@ pub(crate) fn run(root: &Path, names: &[&str]) -> anyhow::Result<()> {
     redraw(root)
 }
 
-/// Updates everything that is generated from the records.
+/// Updates everything that is generated from the records or the code.
 pub(crate) fn redraw(root: &Path) -> anyhow::Result<()> {
     for (path, text) in outdated_files(root)? {
         fs::write(root.join(&path), text)?;
@@ -42,7 +42,7 @@ pub(crate) fn redraw(root: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns the generated files that no longer match the records, each with its new text.
+/// Returns the generated files that are out of date, each with its new text.
 fn outdated_files(root: &Path) -> anyhow::Result<Vec<(PathBuf, String)>> {
     let chart_path = |name: &str| PathBuf::from(format!("docs/charts/{name}.svg"));
     let comparisons = Comparisons::read(root)?;
@@ -51,10 +51,17 @@ fn outdated_files(root: &Path) -> anyhow::Result<Vec<(PathBuf, String)>> {
         chart_path("channel-or-lock"),
         plot::overview(&comparisons.recipes.pairs_by_recipe()),
     )];
-    for page in PAGES.map(PathBuf::from).into_iter().chain(recipes(root, &GROUPS)) {
-        let text = comparisons.fill(root, &page);
-        let text = text.with_context(|| format!("cannot update {}", page.display()))?;
-        files.push((page, text));
+    let generated = [PAGES.map(PathBuf::from).to_vec(), recipes(root, &GROUPS)].concat();
+    for path in markdown_files(root)? {
+        let page = path.strip_prefix(root)?.to_owned();
+        let context = || format!("cannot update {}", page.display());
+        let text = if generated.contains(&page) {
+            comparisons.fill(root, &page).with_context(context)?
+        } else {
+            fs::read_to_string(&path).with_context(context)?
+        };
+        let text = item_links::for_github(path.parent().unwrap_or(root), &text);
+        files.push((page.clone(), text.with_context(context)?));
     }
     for (name, chart) in service::charts(&comparisons.service.rows) {
         files.push((chart_path(&name), chart));
@@ -191,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn the_charts_and_the_pages_match_the_records() {
+    fn the_charts_the_generated_text_and_the_links_to_code_are_up_to_date() {
         let root = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."));
 
         let outdated: Vec<_> =

@@ -21,8 +21,7 @@ pub(crate) fn pages(root: &Path, path: &str, code: &str) -> anyhow::Result<Vec<P
 
     let mut pages = Vec::new();
     for (index, line) in code.lines().enumerate() {
-        let Some(rest) = line.trim().strip_prefix("schedule.matches(\"") else { continue };
-        let Some(trace_path) = rest.strip_suffix("\");") else { continue };
+        let Some(trace_path) = named_in(line) else { continue };
         let trace_path = format!("{package}/{trace_path}");
         let context = || format!("cannot make a page of {trace_path}");
 
@@ -31,6 +30,11 @@ pub(crate) fn pages(root: &Path, path: &str, code: &str) -> anyhow::Result<Vec<P
         pages.push(render(&files, index, &trace).with_context(context)?);
     }
     Ok(pages)
+}
+
+/// Returns the path of the stored trace that a line of a test names, relative to the package.
+pub(crate) fn named_in(line: &str) -> Option<&str> {
+    line.trim().strip_prefix("schedule.matches(\"")?.strip_suffix("\");")
 }
 
 pub(crate) struct File {
