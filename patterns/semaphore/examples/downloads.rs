@@ -1,80 +1,53 @@
-//! Downloads 24 pages, 4 at a time, from a local server that counts its concurrent requests.
+//! Downloads six files, at most three at a time. The network is simulated by a timer.
 //!
 //! `cargo run -p semaphore --example downloads`
 
-use std::io;
-use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use semaphore::Semaphore;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-const PAGES: u32 = 24;
-const MAX_CONCURRENT_DOWNLOADS: usize = 4;
+/// How long each file takes to download.
+const MILLISECONDS: [u64; 6] = [500, 100, 300, 300, 400, 200];
 
-static ACTIVE_REQUESTS: AtomicUsize = AtomicUsize::new(0);
-static PEAK_REQUESTS: AtomicUsize = AtomicUsize::new(0);
+static RUNNING: AtomicUsize = AtomicUsize::new(0);
+static PEAK: AtomicUsize = AtomicUsize::new(0);
 
-#[tokio::main]
-async fn main() -> io::Result<()> {
-    let address = start_server().await?;
+#[tokio::main(flavor = "current_thread")]
+async fn main() {
+    let start = Instant::now();
+    let log = move |file, event| {
+        println!("{:.1} s  file {file} {event}", start.elapsed().as_secs_f64());
+    };
 
-    let limit = Semaphore::new(MAX_CONCURRENT_DOWNLOADS);
+    let limit = Semaphore::new(3);
     let mut downloads = JoinSet::new();
-    for page in 1..=PAGES {
+    for (file, milliseconds) in (1..).zip(MILLISECONDS) {
+        if limit.available_permits() == 0 {
+            log(file, "waits for a permit");
+        }
         // Acquiring before spawning limits the number of tasks as well.
         let permit = limit.acquire().await;
+        log(file, "takes a permit and starts");
         downloads.spawn(async move {
-            let response = download(address, page).await;
+            download(Duration::from_millis(milliseconds)).await;
+            log(file, "finishes and releases its permit");
             drop(permit);
-            response
         });
     }
+    downloads.join_all().await;
 
-    let mut bytes = 0;
-    for response in downloads.join_all().await {
-        bytes += response?.len();
-    }
-
-    let peak = PEAK_REQUESTS.load(SeqCst);
-    println!("{PAGES} downloads, {bytes} bytes, at most {peak} at once");
-    assert!(peak <= MAX_CONCURRENT_DOWNLOADS);
-    Ok(())
+    println!("{} downloads, at most {} at once", MILLISECONDS.len(), PEAK.load(SeqCst));
 }
 
-async fn download(address: SocketAddr, page: u32) -> io::Result<String> {
-    let mut stream = TcpStream::connect(address).await?;
-    stream.write_all(format!("GET /{page} HTTP/1.0\r\n\r\n").as_bytes()).await?;
+/// Simulates a download, and records the highest number that were in progress at once.
+async fn download(duration: Duration) {
+    let running = RUNNING.fetch_add(1, SeqCst) + 1;
+    PEAK.fetch_max(running, SeqCst);
 
-    let mut response = String::new();
-    stream.read_to_string(&mut response).await?;
-    Ok(response)
-}
+    #[expect(clippy::disallowed_methods, reason = "simulates the network")]
+    tokio::time::sleep(duration).await;
 
-async fn start_server() -> io::Result<SocketAddr> {
-    let listener = TcpListener::bind("127.0.0.1:0").await?;
-    let address = listener.local_addr()?;
-    tokio::spawn(async move {
-        while let Ok((stream, _)) = listener.accept().await {
-            tokio::spawn(serve(stream));
-        }
-    });
-    Ok(address)
-}
-
-/// Answers one request, and records the highest number of requests in progress at once.
-async fn serve(mut stream: TcpStream) -> io::Result<()> {
-    let active = ACTIVE_REQUESTS.fetch_add(1, SeqCst) + 1;
-    PEAK_REQUESTS.fetch_max(active, SeqCst);
-
-    let _request_length = stream.read(&mut [0; 1024]).await?;
-    #[expect(clippy::disallowed_methods, reason = "simulates a slow disk")]
-    tokio::time::sleep(Duration::from_millis(20)).await;
-
-    ACTIVE_REQUESTS.fetch_sub(1, SeqCst);
-    let body = ".".repeat(1000);
-    stream.write_all(format!("HTTP/1.0 200 OK\r\n\r\n{body}").as_bytes()).await
+    RUNNING.fetch_sub(1, SeqCst);
 }

@@ -5,6 +5,9 @@
 //!
 //! Tokens are sent one at a time. Two callers that each sent half of theirs would deadlock, so a
 //! second channel, with space for one token, lets only one caller send at a time.
+//!
+//! tokio's bounded channel is itself built on a semaphore, which does the waiting here. Receiving a
+//! token wakes the next sender, so this variant wakes a waiter while it holds the receiver's mutex.
 
 use std::error::Error;
 use std::fmt;
@@ -14,6 +17,19 @@ use parking_lot::Mutex;
 use tokio::sync::mpsc::{self, Receiver, Sender};
 
 /// Limits how many tasks or threads run at once. Clones share the same permits.
+///
+/// # Examples
+///
+/// ```
+/// use semaphore::channel::Semaphore;
+///
+/// let megabytes = Semaphore::new(100);
+/// let large_job = megabytes.acquire_many_blocking(80);
+/// assert!(megabytes.try_acquire_many(30).is_err());
+///
+/// drop(large_job);
+/// assert!(megabytes.try_acquire_many(30).is_ok());
+/// ```
 #[derive(Clone, Debug)]
 pub struct Semaphore {
     permits: Arc<Channel>,

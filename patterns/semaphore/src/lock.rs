@@ -15,6 +15,19 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 /// Limits how many tasks or threads run at once. Clones share the same permits.
+///
+/// # Examples
+///
+/// ```
+/// use semaphore::Semaphore;
+///
+/// let megabytes = Semaphore::new(100);
+/// let large_job = megabytes.acquire_many_blocking(80);
+/// assert!(megabytes.try_acquire_many(30).is_err());
+///
+/// drop(large_job);
+/// assert!(megabytes.try_acquire_many(30).is_ok());
+/// ```
 #[derive(Clone, Debug)]
 pub struct Semaphore {
     total: usize,

@@ -70,11 +70,22 @@ fn every_recipe_page_adds_the_crates_that_its_examples_use() {
 
         let commands = introduction.lines().filter(|line| line.starts_with("cargo add "));
         let added: Vec<_> = commands.flat_map(str::split_whitespace).collect();
-        for root in path_roots(&visible_code(&page)) {
+        for root in path_roots(&rust_code(&page)) {
             let used = root.replace('_', "-");
             let is_crate = crates.iter().any(|name| *name == used || *name == root);
             let is_added = added.contains(&used.as_str()) || added.contains(&root);
             assert!(is_added || !is_crate, "the page of {name} uses {used} but does not add it");
+        }
+    }
+}
+
+/// rustdoc and the book hide a line that starts with `# `, but GitHub shows it, and it breaks a paste.
+#[test]
+fn no_recipe_page_has_hidden_lines() {
+    for recipe in entries(&GROUPS) {
+        for line in rust_code(&read(recipe.join("README.md"))).lines().map(str::trim) {
+            let is_hidden = line == "#" || line.starts_with("# ");
+            assert!(!is_hidden, "the page of {} hides a line: {line}", recipe.display());
         }
     }
 }
@@ -95,11 +106,8 @@ fn name_of(recipe: &Path) -> &str {
     recipe.file_name().unwrap().to_str().unwrap()
 }
 
-/// Returns the Rust code on a page, without the lines that the book hides.
-fn visible_code(page: &str) -> String {
-    let blocks = page.split("```").filter(|block| block.starts_with("rust"));
-    let lines = blocks.flat_map(|block| block.split_inclusive('\n'));
-    lines.filter(|line| !line.trim_start().starts_with("# ")).collect()
+fn rust_code(page: &str) -> String {
+    page.split("```").filter(|block| block.starts_with("rust")).collect()
 }
 
 /// Returns the first name of each path, except for modules that the code imports, such as `oneshot`.

@@ -90,6 +90,23 @@ fn one_release_can_serve_several_waiters() {
 }
 
 #[test]
+fn one_release_serves_waiters_only_up_to_the_first_that_wants_too_many() {
+    let semaphore = Semaphore::new(3);
+    let held = semaphore.try_acquire_many(3);
+    let mut first = spawn(semaphore.acquire());
+    let mut large = spawn(semaphore.acquire_many(3));
+    let mut last = spawn(semaphore.acquire());
+    assert_pending!(first.poll());
+    assert_pending!(large.poll());
+    assert_pending!(last.poll());
+
+    drop(held);
+    let _first_permit = assert_ready!(first.poll());
+    assert_pending!(large.poll());
+    assert!(last.poll().is_pending(), "the last waiter overtook the large one");
+}
+
+#[test]
 fn a_panic_releases_the_permit() {
     let semaphore = Semaphore::new(1);
     let shared = semaphore.clone();
