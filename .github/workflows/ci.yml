@@ -21,7 +21,7 @@ jobs:
         steps: # Steps that share a build are in the same job.
           - format lint docs
           - book copied packages
-          - test benches long-tests examples
+          - test pasted benches long-tests examples
     steps:
       - uses: actions/checkout@v5
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
