@@ -1,6 +1,6 @@
 //! Includes pages of the book, so that `cargo test -p book-tests` runs their Rust code as doctests.
 
-#![allow(clippy::needless_doctest_main, reason = "readers copy whole programs")]
+#![cfg(doctest)]
 
 #[doc = include_str!("../../../docs/from-go.md")]
 pub mod from_go {}

@@ -1,4 +1,11 @@
-#![doc = include_str!("../README.md")]
+//! Tests a distributed protocol on a simulated network, where the same seed gives the same run.
+//!
+//! Each node is a [`Process`], which never blocks or reads a clock. A [`World`] plays the part of
+//! the network, the clocks and the disks. [`Chaos`] loses, delays and duplicates its messages,
+//! partitions the nodes and crashes them. [`seeds()`] repeats a test with many seeds, and shrinks a
+//! failing run to the faults that matter.
+//!
+//! The crate's page, `tools/simnet/README.md`, has a complete example.
 
 mod chaos;
 mod clock;
@@ -20,3 +27,8 @@ pub use rng::Rng;
 pub use seeds::{FAULTS, SEED, SEEDS, seeds};
 pub use shrink::shrink;
 pub use world::{Counts, World};
+
+/// Runs the code on the crate's page as doctests.
+#[cfg(doctest)]
+#[doc = include_str!("../README.md")]
+struct Readme;
