@@ -34,7 +34,9 @@ pub(crate) fn pages(root: &Path, path: &str, code: &str) -> anyhow::Result<Vec<P
 
 /// Returns the path of the stored trace that a line of a test names, relative to the package.
 pub(crate) fn named_in(line: &str) -> Option<&str> {
-    line.trim().strip_prefix("schedule.matches(\"")?.strip_suffix("\");")
+    // rustfmt moves a long call to a line of its own.
+    let call = line.trim().trim_start_matches("schedule");
+    call.strip_prefix(".matches(\"")?.strip_suffix("\");")
 }
 
 pub(crate) struct File {
