@@ -26,6 +26,19 @@ const SHUT_DOWN: &str = "the runtime that created the rate limiter has shut down
 ///
 /// A cancelled waiter delays no other caller, but it may occupy memory until it is first in the
 /// queue. Calls that do not wait scan the whole queue, so they are slow while it is long.
+///
+/// # Examples
+///
+/// ```
+/// use rate_limiter::channel::{Rate, RateLimiter};
+///
+/// #[tokio::main]
+/// async fn main() {
+///     let limiter = RateLimiter::new(Rate::per_minute(1));
+///     limiter.acquire().await;
+///     assert!(limiter.try_acquire().await.is_err());
+/// }
+/// ```
 #[derive(Clone, Debug)]
 pub struct RateLimiter {
     rate: Rate,

@@ -26,6 +26,17 @@ const SWEEP_INTERVAL: Duration = Duration::from_mins(1);
 /// hundreds of thousands of keys the delay is noticeable, so spread them over several `PerKey`s.
 ///
 /// The key's `Hash` and `Eq` run while the map is locked, so they must not use this limiter.
+///
+/// # Examples
+///
+/// ```
+/// use rate_limiter::{PerKey, Rate};
+///
+/// let users = PerKey::new(Rate::per_minute(1));
+/// assert!(users.try_acquire("ann").is_ok());
+/// assert!(users.try_acquire("ann").is_err());
+/// assert!(users.try_acquire("bob").is_ok());
+/// ```
 #[derive(Debug)]
 pub struct PerKey<K> {
     rate: Rate,

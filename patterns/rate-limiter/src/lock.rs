@@ -18,6 +18,19 @@ pub use super::bucket::RateLimited;
 pub use super::rate::Rate;
 
 /// A token bucket that serves waiters in order of arrival. Clones share the same bucket.
+///
+/// # Examples
+///
+/// ```
+/// use rate_limiter::{Rate, RateLimiter};
+///
+/// let limiter = RateLimiter::new(Rate::per_minute(1).with_burst(2));
+/// assert!(limiter.try_acquire().is_ok());
+/// assert!(limiter.try_acquire().is_ok());
+///
+/// let error = limiter.try_acquire().unwrap_err();
+/// println!("the next token is due in {:?}", error.retry_after);
+/// ```
 #[derive(Clone, Debug)]
 pub struct RateLimiter {
     shared: Arc<Shared>,

@@ -82,6 +82,20 @@ const TAKE_SCRIPT: &str = "
 ///
 /// Clones share one queue of waiters, which is served in order of arrival. There is no order
 /// between limiters from separate calls to [`open`](Self::open) or [`for_key`](Self::for_key).
+///
+/// # Examples
+///
+/// ```no_run
+/// use rate_limiter::redis::{Rate, RateLimiter};
+///
+/// #[tokio::main]
+/// async fn main() -> Result<(), Box<dyn std::error::Error>> {
+///     let rate = Rate::per_second(100).with_burst(10);
+///     let limiter = RateLimiter::open("redis://127.0.0.1", "mail", rate).await?;
+///     limiter.acquire().await?;
+///     Ok(())
+/// }
+/// ```
 #[derive(Clone, Debug)]
 pub struct RateLimiter {
     server: Arc<Server>,

@@ -39,6 +39,12 @@ pub(super) async fn spawn_waiter(limiter: &RateLimiter, count: u32) -> JoinHandl
     waiter
 }
 
+/// Cancels a waiter, and waits until its call has been dropped.
+pub(super) async fn cancel(waiter: JoinHandle<Instant>) {
+    waiter.abort();
+    waiter.await.expect_err("the waiter was served too early");
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_burst_passes_at_once_and_then_one_call_per_interval() {
     let limiter = RateLimiter::new(Rate::per_second(100).with_burst(3));
@@ -217,6 +223,7 @@ async fn at_twice_the_rate_callers_with_a_timeout_still_get_the_full_rate() {
     assert_eq!(served, 510, "one every 10 ms until the last caller times out");
 }
 
+/// Unlike `sleep`, `advance` does not round up to a millisecond, which would hide a short delay.
 #[tokio::test(start_paused = true)]
 async fn a_retry_after_the_given_delay_succeeds() {
     let limiter = RateLimiter::new(Rate::per_second(3).with_burst(2));
@@ -224,7 +231,7 @@ async fn a_retry_after_the_given_delay_succeeds() {
 
     for count in [1, 2, 2, 1] {
         let error = try_acquire(&limiter, count).await.unwrap_err();
-        sleep(error.retry_after).await;
+        advance(error.retry_after).await;
         assert_eq!(try_acquire(&limiter, count).await, Ok(()));
     }
 }
@@ -243,14 +250,15 @@ async fn a_retry_after_the_given_delay_succeeds_although_others_were_waiting() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cancelled_waiter_does_not_lengthen_the_retry_delay() {
+async fn cancelled_waiters_do_not_lengthen_the_retry_delay() {
     let limiter = RateLimiter::new(Rate::per_second(1).with_burst(5));
     acquire(&limiter, 5).await;
     let _first = spawn_waiter(&limiter, 1).await;
     let second = spawn_waiter(&limiter, 5).await;
+    let third = spawn_waiter(&limiter, 5).await;
 
-    second.abort();
-    second.await.unwrap_err();
+    cancel(second).await;
+    cancel(third).await;
 
     let error = try_acquire(&limiter, 1).await.unwrap_err();
     assert_eq!(error.retry_after, SECOND * 2, "one token for the first waiter, and one for us");
@@ -274,8 +282,7 @@ async fn available_tokens_includes_those_that_a_cancelled_waiter_wanted() {
     acquire(&limiter, 10).await;
     let _first = spawn_waiter(&limiter, 1).await;
     let second = spawn_waiter(&limiter, 10).await;
-    second.abort();
-    second.await.unwrap_err();
+    cancel(second).await;
 
     advance(MILLISECOND / 2).await;
     assert_eq!(available_tokens(&limiter).await, 5 - 1);
