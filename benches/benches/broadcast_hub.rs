@@ -48,8 +48,7 @@ impl Hub for lock::Hub<u64> {
     }
 
     async fn recv(subscriber: &mut Self::Subscriber) -> u64 {
-        let (_missed, number) = subscriber.recv().await.expect("the hub is open");
-        number
+        subscriber.recv().await.expect("the hub is open").message
     }
 }
 
@@ -69,8 +68,7 @@ impl Hub for channel::Hub<u64> {
     }
 
     async fn recv(subscriber: &mut Self::Subscriber) -> u64 {
-        let (_missed, number) = subscriber.recv().await.expect("the hub is open");
-        number
+        subscriber.recv().await.expect("the hub is open").message
     }
 }
 

@@ -6,7 +6,7 @@
 use std::time::{Duration, Instant};
 
 use benches::{Contender, Suite};
-use pub_sub::{channel, lock};
+use pub_sub::{Received, channel, lock};
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -163,7 +163,7 @@ macro_rules! impl_for_variant {
 
         impl Subscription for $variant::Subscriber<usize> {
             async fn next_delivery(&mut self) -> Option<Delivery> {
-                let (missed, message) = self.recv().await?;
+                let Received { missed, message } = self.recv().await?;
                 Some(Delivery { missed, body: message.body })
             }
         }

@@ -17,7 +17,7 @@ use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::http::Request;
 use axum::response::{IntoResponse, Response};
-use broadcast_hub::Subscriber;
+use broadcast_hub::{Received, Subscriber};
 use futures_util::{StreamExt, stream};
 use hyper::server::conn::http1::Builder;
 use hyper::service::service_fn;
@@ -225,7 +225,7 @@ impl<Subscribe: Fn() -> (Bytes, Subscriber<Bytes>)> Viewer<Subscribe> {
             let Ok(received) = timeout(KEEP_ALIVE_INTERVAL, changes.recv()).await else {
                 return Some(Bytes::from_static(KEEP_ALIVE_EVENT));
             };
-            let (missed, change) = received?;
+            let Received { missed, message: change } = received?;
             if missed == 0 {
                 return Some(change);
             }

@@ -11,10 +11,11 @@ use axum::extract::ws::{Message, Utf8Bytes, WebSocket, WebSocketUpgrade};
 use axum::response::{Html, Response};
 use axum::serve::ListenerExt;
 use axum::{Router, routing::get};
-use broadcast_hub::{Hub, Subscriber};
+use broadcast_hub::{Hub, Received, Subscriber};
 use futures_util::{SinkExt, StreamExt};
-use tokio::{net::TcpSocket, signal::ctrl_c};
-use tokio_tungstenite::connect_async;
+use tokio::net::{TcpSocket, TcpStream};
+use tokio::signal::ctrl_c;
+use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async};
 
 /// How many messages a client can fall behind before it misses some.
 const HUB_CAPACITY: usize = 100;
@@ -24,6 +25,7 @@ const LISTEN_BACKLOG: u32 = 1024;
 const DEMO_MESSAGES: u32 = 1_000;
 
 type Chat = Hub<Utf8Bytes>;
+type Client = WebSocketStream<MaybeTlsStream<TcpStream>>;
 
 pub(crate) fn router(chat: Chat) -> Router {
     let page = Html(include_str!("chat.html"));
@@ -52,11 +54,11 @@ async fn relay(
                 Some(_) => {}
                 None => return Ok(()),
             },
-            Some((missed, text)) = subscriber.recv() => {
+            Some(Received { missed, message }) = subscriber.recv() => {
                 if missed > 0 {
                     socket.send(format!("Messages missed: {missed}").into()).await?;
                 }
-                socket.send(Message::Text(text)).await?;
+                socket.send(Message::Text(message)).await?;
             }
         }
     }
@@ -95,33 +97,54 @@ fn start_server() -> io::Result<SocketAddr> {
     Ok(address)
 }
 
-/// Alice sends 1,000 messages. Bob reads them right away, and Eve only at the end.
+/// Alice sends numbered messages. Bob keeps up, but Eve stops reading after the second one.
 async fn demo(address: SocketAddr) -> Result<(), Box<dyn Error>> {
     let url = format!("ws://{address}/room");
     let (mut alice, _) = connect_async(&url).await?;
     let (mut bob, _) = connect_async(&url).await?;
     let (mut eve, _) = connect_async(&url).await?;
+    println!("Bob and Eve subscribe to the chat");
 
-    for number in 1..=DEMO_MESSAGES {
-        // The padding makes the messages overflow the buffers of Eve's socket.
-        let text = format!("Alice: this is number {number} {}", ".".repeat(1_000));
-        alice.send(text.as_str().into()).await?;
-        for client in [&mut alice, &mut bob] {
-            let message = client.next().await.ok_or("the server disconnected")??;
-            assert_eq!(message.to_text()?, text);
-        }
+    for number in 1..=2 {
+        println!("Alice publishes message {number}");
+        send(&mut alice, number).await?;
+        println!("    Bob receives message {}", receive(&mut bob).await?);
+        println!("    Eve receives message {}", receive(&mut eve).await?);
     }
 
+    println!("Eve stops reading");
+    println!("Alice publishes messages 3 to {DEMO_MESSAGES} without waiting for Eve");
+    for number in 3..=DEMO_MESSAGES {
+        send(&mut alice, number).await?;
+        assert_eq!(receive(&mut bob).await?, number.to_string());
+    }
+    println!("    Bob receives messages 3 to {DEMO_MESSAGES}");
+
+    println!("Eve reads again");
     let mut received = 0;
     let mut missed = 0;
-    while received + missed < DEMO_MESSAGES {
-        let message = eve.next().await.ok_or("the server disconnected")??;
-        match message.to_text()?.strip_prefix("Messages missed: ") {
+    while 2 + received + missed < DEMO_MESSAGES {
+        match receive(&mut eve).await?.strip_prefix("Messages missed: ") {
             Some(count) => missed += count.parse::<u32>()?,
             None => received += 1,
         }
     }
-    println!("Bob received every message. Eve received {received} and missed {missed}.");
+    println!("    Eve receives the {received} that were buffered for her");
+    println!("    Eve is told that she missed the other {missed}");
+    println!("{DEMO_MESSAGES} messages to each: Bob missed 0, Eve missed {missed}");
     assert!(missed > 0);
     Ok(())
+}
+
+/// Sends a number, and waits until it comes back from the chat.
+async fn send(client: &mut Client, number: u32) -> Result<(), Box<dyn Error>> {
+    // The padding makes the messages overflow the buffers of Eve's socket.
+    client.send(format!("{number:<1000}").into()).await?;
+    receive(client).await?;
+    Ok(())
+}
+
+async fn receive(client: &mut Client) -> Result<String, Box<dyn Error>> {
+    let message = client.next().await.ok_or("the server disconnected")??;
+    Ok(message.to_text()?.trim_end().to_owned())
 }

@@ -13,7 +13,7 @@ use axum::http::HeaderMap;
 use axum::response::sse::{Event, Sse};
 use axum::response::{Html, IntoResponse};
 use axum::{Router, routing::get};
-use broadcast_hub::{Hub, Subscriber};
+use broadcast_hub::{Hub, Received, Subscriber};
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
 use tokio::{net::TcpListener, signal::ctrl_c, time::interval};
@@ -70,9 +70,9 @@ async fn prices(State(ticker): State<Arc<Ticker>>, headers: HeaderMap) -> impl I
     let (backlog, subscriber) = ticker.resume(last_id.unwrap_or(0));
 
     let live = stream::unfold(subscriber, async |mut subscriber| {
-        let (missed, price) = subscriber.recv().await?;
+        let Received { missed, message } = subscriber.recv().await?;
         // End the stream at a gap. The client reconnects and catches up from the history.
-        (missed == 0).then_some((price, subscriber))
+        (missed == 0).then_some((message, subscriber))
     });
     let events = stream::iter(backlog).chain(live).map(|price| {
         let event = Event::default().id(price.id.to_string()).data(format!("{:.2}", price.value));

@@ -6,7 +6,8 @@
 //!
 //! When a subscriber's channel is full, the task removes the oldest message. That takes a second
 //! receiver, which crossbeam's channels allow and tokio's do not. A crossbeam channel cannot be
-//! awaited, so each subscriber also has a tokio channel that only wakes it up.
+//! awaited, so each subscriber also has a tokio channel that only wakes it up. (flume's can be
+//! awaited, but version 0.12.0 can lose a wakeup when a second receiver takes a message.)
 
 use std::sync::{Arc, Weak};
 
@@ -22,6 +23,23 @@ const COMMAND_CAPACITY: usize = 64;
 /// Clones share the same subscribers. Dropping the last clone closes the hub, and so does the end
 /// of its task (when the runtime shuts down, or a message's destructor panics). A subscriber that
 /// is created at the very moment when the task ends may not see `None` until all clones are gone.
+///
+/// # Examples
+///
+/// ```
+/// use broadcast_hub::channel::{Hub, Received};
+///
+/// #[tokio::main]
+/// async fn main() {
+///     let hub = Hub::new(8);
+///     let mut subscriber = hub.subscribe().await;
+///     hub.publish("goodbye").await;
+///     hub.close().await;
+///
+///     assert_eq!(subscriber.recv().await, Some(Received { missed: 0, message: "goodbye" }));
+///     assert_eq!(subscriber.recv().await, None);
+/// }
+/// ```
 #[derive(Debug)]
 pub struct Hub<T> {
     commands: mpsc::Sender<Command<T>>,
@@ -38,6 +56,15 @@ pub struct Subscriber<T> {
     /// The number of the next delivery, unless some are missed.
     next_number: u64,
     _token: Weak<()>,
+}
+
+/// A message, and the size of the gap before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Received<T> {
+    /// How many messages were skipped just before this one because the subscriber was too slow.
+    pub missed: u64,
+    /// The subscriber's own clone of the message.
+    pub message: T,
 }
 
 enum Command<T> {
@@ -124,15 +151,12 @@ impl<T> Clone for Hub<T> {
 }
 
 impl<T> Subscriber<T> {
-    /// Waits for the next message and returns `(missed, message)`.
-    ///
-    /// `missed` is the number of messages that were skipped just before this one because the
-    /// subscriber was too slow. Returns `None` once the hub is closed and no message is left.
+    /// Waits for the next message. Returns `None` once the hub is closed and no message is left.
     ///
     /// # Cancel safety
     ///
     /// This method is cancel safe. Dropping the future loses no message.
-    pub async fn recv(&mut self) -> Option<(u64, T)>
+    pub async fn recv(&mut self) -> Option<Received<T>>
     where
         T: Clone,
     {
@@ -142,7 +166,7 @@ impl<T> Subscriber<T> {
         let delivery = self.next_delivery().await?;
         let missed = delivery.number - self.next_number;
         self.next_number = delivery.number + 1;
-        Some((missed, T::clone(&delivery.message)))
+        Some(Received { missed, message: T::clone(&delivery.message) })
     }
 
     /// Returns the number of messages that are waiting for this subscriber.

@@ -15,6 +15,26 @@ use tokio::task::coop::consume_budget;
 /// Sends every message to every subscriber.
 ///
 /// Clones share the same subscribers. Dropping the last clone closes the hub.
+///
+/// While it has subscribers, the hub keeps the last `capacity` messages, even if all of them have
+/// been received.
+///
+/// # Examples
+///
+/// ```
+/// use broadcast_hub::{Hub, Received};
+///
+/// #[tokio::main]
+/// async fn main() {
+///     let hub = Hub::new(8);
+///     let mut subscriber = hub.subscribe();
+///     hub.publish("goodbye");
+///     hub.close();
+///
+///     assert_eq!(subscriber.recv().await, Some(Received { missed: 0, message: "goodbye" }));
+///     assert_eq!(subscriber.recv().await, None);
+/// }
+/// ```
 #[derive(Debug)]
 pub struct Hub<T> {
     owner: Arc<Owner<T>>,
@@ -26,6 +46,15 @@ pub struct Subscriber<T> {
     shared: Arc<Shared<T>>,
     /// The number of the next message to receive.
     next: u64,
+}
+
+/// A message, and the size of the gap before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Received<T> {
+    /// How many messages were skipped just before this one because the subscriber was too slow.
+    pub missed: u64,
+    /// The subscriber's own clone of the message.
+    pub message: T,
 }
 
 /// Closes the hub when it is dropped. The hub's clones keep it alive, but subscribers do not.
@@ -123,15 +152,12 @@ impl<T> Drop for Owner<T> {
 }
 
 impl<T> Subscriber<T> {
-    /// Waits for the next message and returns `(missed, message)`.
-    ///
-    /// `missed` is the number of messages that were skipped just before this one because the
-    /// subscriber was too slow. Returns `None` once the hub is closed and no message is left.
+    /// Waits for the next message. Returns `None` once the hub is closed and no message is left.
     ///
     /// # Cancel safety
     ///
     /// This method is cancel safe. Dropping the future loses no message.
-    pub async fn recv(&mut self) -> Option<(u64, T)>
+    pub async fn recv(&mut self) -> Option<Received<T>>
     where
         T: Clone,
     {
@@ -147,7 +173,7 @@ impl<T> Subscriber<T> {
                 if let Some(message) = state.get(self.next + missed) {
                     drop(state);
                     self.next += missed + 1;
-                    return Some((missed, T::clone(&message)));
+                    return Some(Received { missed, message: T::clone(&message) });
                 }
                 if state.closed {
                     return None;

@@ -13,7 +13,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use futures_util::{SinkExt, StreamExt};
-use pub_sub::{PubSub, Subscriber};
+use pub_sub::{PubSub, Received, Subscriber};
 use tokio::net::TcpListener;
 use tokio::signal::ctrl_c;
 use tokio_tungstenite::connect_async;
@@ -53,7 +53,7 @@ async fn relay(
                 Some(_) => {}
                 None => return Ok(()),
             },
-            Some((missed, message)) = subscriber.recv() => {
+            Some(Received { missed, message }) = subscriber.recv() => {
                 if missed > 0 {
                     socket.send(format!("Messages missed: {missed}").into()).await?;
                 }

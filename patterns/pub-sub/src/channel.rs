@@ -13,7 +13,7 @@ use std::sync::Arc;
 use tokio::sync::broadcast::{self, error::RecvError};
 
 use super::topic::validate_pattern;
-pub use super::topic::{InvalidPattern, Message};
+pub use super::topic::{InvalidPattern, Message, Received};
 
 /// Delivers messages to the subscribers of their topic.
 ///
@@ -77,7 +77,7 @@ impl<T> Clone for PubSub<T> {
 }
 
 impl<T> Subscriber<T> {
-    /// Waits for the next matching message and returns `(missed, message)`.
+    /// Waits for the next matching message.
     ///
     /// `missed` is the number of messages, of any topic, that were lost since the previous call
     /// because the subscriber was too slow. Returns `None` once the last `PubSub` has been dropped
@@ -86,14 +86,14 @@ impl<T> Subscriber<T> {
     /// # Cancel safety
     ///
     /// This method is cancel safe. Dropping the future loses no message.
-    pub async fn recv(&mut self) -> Option<(u64, Arc<Message<T>>)> {
+    pub async fn recv(&mut self) -> Option<Received<T>> {
         loop {
             match self.receiver.recv().await {
                 // tokio rounds its capacity up to a power of two, so the exact limit is kept here.
                 Ok(_) if self.receiver.len() >= self.capacity => self.missed += 1,
                 Ok(message) if self.matches(&message.topic) => {
                     let missed = mem::take(&mut self.missed);
-                    return Some((missed, message));
+                    return Some(Received { missed, message });
                 }
                 Ok(_) => {}
                 Err(RecvError::Lagged(missed)) => self.missed += missed,

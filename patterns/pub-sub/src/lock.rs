@@ -11,7 +11,7 @@ use std::sync::{Arc, Weak};
 use parking_lot::Mutex;
 
 use super::topic::validate_pattern;
-pub use super::topic::{InvalidPattern, Message};
+pub use super::topic::{InvalidPattern, Message, Received};
 use crate::broadcast_hub::{self, Hub};
 
 /// Delivers messages to the subscribers of their topic.
@@ -96,7 +96,7 @@ impl<T> Clone for PubSub<T> {
 }
 
 impl<T> Subscriber<T> {
-    /// Waits for the next matching message and returns `(missed, message)`.
+    /// Waits for the next matching message.
     ///
     /// `missed` is the number of matching messages that were skipped just before this one because
     /// the subscriber was too slow. Returns `None` once the last `PubSub` has been dropped and no
@@ -105,8 +105,9 @@ impl<T> Subscriber<T> {
     /// # Cancel safety
     ///
     /// This method is cancel safe. Dropping the future loses no message.
-    pub async fn recv(&mut self) -> Option<(u64, Arc<Message<T>>)> {
-        self.messages.recv().await
+    pub async fn recv(&mut self) -> Option<Received<T>> {
+        let broadcast_hub::Received { missed, message } = self.messages.recv().await?;
+        Some(Received { missed, message })
     }
 }
 

@@ -24,7 +24,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::lock;
-pub use super::topic::{InvalidPattern, Message};
+pub use super::topic::{InvalidPattern, Message, Received};
 
 /// How long Redis may take to respond, and how long the listener stays idle before it pings.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -205,7 +205,7 @@ impl<T> Clone for PubSub<T> {
 }
 
 impl<T> Subscriber<T> {
-    /// Waits for the next matching message and returns `(missed, message)`.
+    /// Waits for the next matching message.
     ///
     /// `missed` counts the matching messages that do not deserialize as `T` or were skipped because
     /// the subscriber was too slow, plus the messages of any topic that never reached this process.
@@ -214,15 +214,18 @@ impl<T> Subscriber<T> {
     /// # Cancel safety
     ///
     /// This method is cancel safe. Dropping the future loses no message.
-    pub async fn recv(&mut self) -> Option<(u64, Arc<Message<T>>)> {
+    pub async fn recv(&mut self) -> Option<Received<T>> {
         loop {
-            let (skipped, received) = self.deliveries.recv().await?;
-            let delivery = &received.body;
-            self.missed += skipped + (delivery.total_lost - self.total_lost);
+            let received = self.deliveries.recv().await?;
+            let delivery = &received.message.body;
+            self.missed += received.missed + (delivery.total_lost - self.total_lost);
             self.total_lost = delivery.total_lost;
 
             match &delivery.message {
-                Some(message) => return Some((mem::take(&mut self.missed), Arc::clone(message))),
+                Some(message) => {
+                    let missed = mem::take(&mut self.missed);
+                    return Some(Received { missed, message: Arc::clone(message) });
+                }
                 None => self.missed += 1,
             }
         }

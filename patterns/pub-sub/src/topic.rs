@@ -1,4 +1,6 @@
-//! The message type and the syntax of patterns, which all variants share.
+//! The message types and the syntax of patterns, which all variants share.
+
+use std::sync::Arc;
 
 /// A published message.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -7,6 +9,15 @@ pub struct Message<T> {
     pub topic: String,
     /// The value that was published.
     pub body: T,
+}
+
+/// A message, and the size of the gap before it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Received<T> {
+    /// How many messages the subscriber lost since the previous one that it received.
+    pub missed: u64,
+    /// The message, which all its subscribers share.
+    pub message: Arc<Message<T>>,
 }
 
 /// Returned by `subscribe` if the pattern has a `*` in a place where it is not allowed.

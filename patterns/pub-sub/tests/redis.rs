@@ -52,7 +52,7 @@ struct Received {
 
 async fn receive(subscriber: &mut Subscriber<u64>) -> Received {
     let received = timeout(TIMEOUT, subscriber.recv()).await.expect("no message arrived");
-    let (missed, message) = received.expect("the subscription ended");
+    let pub_sub::Received { missed, message } = received.expect("the subscription ended");
     Received { missed, body: message.body }
 }
 
@@ -79,8 +79,8 @@ async fn processes_share_topics_and_report_lost_messages() {
 
     // Dropping the `PubSub` ends its subscriptions.
     drop(office);
-    while let Some((missed, _)) = timeout(TIMEOUT, subscriber.recv()).await.unwrap() {
-        assert_eq!(missed, 0);
+    while let Some(received) = timeout(TIMEOUT, subscriber.recv()).await.unwrap() {
+        assert_eq!(received.missed, 0);
     }
 }
 
@@ -112,7 +112,7 @@ async fn a_disconnect_is_reported(
         publisher.publish("orders/eu", number).await.unwrap();
         let Ok(received) = timeout(RETRY_INTERVAL, subscriber.recv()).await else { continue };
 
-        let (missed, message) = received.unwrap();
+        let pub_sub::Received { missed, message } = received.unwrap();
         assert!(missed > 0);
         assert_eq!(missed, message.body, "all earlier messages were lost");
         for later in message.body + 1..=number {
@@ -206,8 +206,8 @@ async fn stalled_connections_are_replaced() {
             }
         }
     };
-    let (missed, _) = timeout(3 * TIMEOUT, recover).await.expect("the listener did not reconnect");
-    assert!(missed > 0);
+    let received = timeout(3 * TIMEOUT, recover).await.expect("the listener did not reconnect");
+    assert!(received.missed > 0);
 }
 
 #[tokio::test]

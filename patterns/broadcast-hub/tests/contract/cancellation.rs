@@ -12,7 +12,7 @@ use std::time::Duration;
 use cancel_anywhere::{cancel_anywhere, holds};
 use tokio::time::sleep;
 
-use super::variant::Hub;
+use super::variant::{Hub, Received};
 
 #[test]
 fn a_cancelled_recv_loses_no_message_and_no_missed_count() {
@@ -31,8 +31,8 @@ fn a_cancelled_recv_loses_no_message_and_no_missed_count() {
         let mut received = Vec::new();
         loop {
             let Some(next) = cancel_anywhere(subscriber.recv()).await else { continue };
-            let Some(delivery) = next else { break };
-            received.push(delivery);
+            let Some(Received { missed, message }) = next else { break };
+            received.push((missed, message));
         }
 
         // Each pair is `(missed, message)`.

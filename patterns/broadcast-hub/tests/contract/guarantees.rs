@@ -1,7 +1,5 @@
 //! One test for each guarantee of the broadcast hub.
 //!
-//! `recv` returns `(missed, message)`, where `missed` counts the messages skipped just before it.
-//!
 //! The clock is paused and jumps ahead whenever all tasks are waiting. The `spawn` of `tokio_test`
 //! starts no task: it wraps a future so that a test can poll it by hand.
 //!
@@ -13,7 +11,7 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use tokio_test::{assert_pending, assert_ready, task::spawn};
 
-use super::variant::{Hub, Subscriber};
+use super::variant::{Hub, Received, Subscriber};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -23,11 +21,11 @@ async fn settle() {
     sleep(SECOND).await;
 }
 
-/// Receives until no more messages arrive.
+/// Receives until no more messages arrive, and returns `(missed, message)` for each.
 async fn drain(subscriber: &mut Subscriber<u32>) -> Vec<(u64, u32)> {
     let mut received = Vec::new();
-    while let Ok(Some(next)) = timeout(SECOND, subscriber.recv()).await {
-        received.push(next);
+    while let Ok(Some(Received { missed, message })) = timeout(SECOND, subscriber.recv()).await {
+        received.push((missed, message));
     }
     received
 }
@@ -45,7 +43,7 @@ async fn a_message_wakes_every_waiting_subscriber() {
     settle().await;
     for waiter in &mut waiters {
         assert!(waiter.is_woken());
-        assert_eq!(assert_ready!(waiter.poll()), Some((0, 1)));
+        assert_eq!(assert_ready!(waiter.poll()), Some(Received { missed: 0, message: 1 }));
     }
 }
 
@@ -76,6 +74,78 @@ async fn a_slow_subscriber_delays_no_other_and_learns_how_many_it_missed() {
 
     hub.publish(6).await;
     assert_eq!(drain(&mut slow).await, [(0, 6)], "a gap is reported only once");
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_slow_subscriber_counts_only_the_messages_that_it_missed_itself() {
+    let hub = Hub::new(2);
+    let mut early = hub.subscribe().await;
+    hub.publish(1).await;
+    let mut late = hub.subscribe().await;
+    for number in 2..=4 {
+        hub.publish(number).await;
+    }
+    settle().await;
+    assert_eq!(timeout(SECOND, late.recv()).await, Ok(Some(Received { missed: 1, message: 3 })));
+    assert_eq!(late.len(), 1);
+    assert_eq!(early.len(), 2);
+
+    for number in 5..=6 {
+        hub.publish(number).await;
+    }
+    settle().await;
+    assert_eq!(drain(&mut late).await, [(1, 5), (0, 6)]);
+    assert_eq!(drain(&mut early).await, [(4, 5), (0, 6)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_subscriber_that_leaves_takes_no_messages_from_another() {
+    let hub = Hub::new(4);
+    let leaving = hub.subscribe().await;
+    let mut staying = hub.subscribe().await;
+    hub.publish(1).await;
+    hub.publish(2).await;
+    settle().await;
+
+    drop(leaving);
+    hub.publish(3).await;
+    assert_eq!(drain(&mut staying).await, [(0, 1), (0, 2), (0, 3)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_other_waiters_are_woken_whichever_of_them_leaves() {
+    for leaving in 0..4 {
+        let hub = Hub::new(1);
+        let mut waiters = Vec::new();
+        for _ in 0..4 {
+            let mut subscriber = hub.subscribe().await;
+            let mut waiter = spawn(async move { subscriber.recv().await });
+            assert_pending!(waiter.poll());
+            waiters.push(waiter);
+        }
+        settle().await;
+
+        drop(waiters.remove(leaving));
+        hub.publish(1).await;
+        settle().await;
+        for waiter in &mut waiters {
+            assert!(waiter.is_woken());
+            assert_eq!(assert_ready!(waiter.poll()), Some(Received { missed: 0, message: 1 }));
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_subscriber_that_arrives_after_the_last_one_left_misses_nothing() {
+    let hub = Hub::new(2);
+    let leaving = hub.subscribe().await;
+    hub.publish(1).await;
+    drop(leaving);
+    hub.publish(2).await;
+
+    let mut newcomer = hub.subscribe().await;
+    hub.publish(3).await;
+    assert_eq!(drain(&mut newcomer).await, [(0, 3)]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -135,6 +205,23 @@ async fn close_delivers_what_is_left_and_rejects_the_rest() {
     assert_eq!(drain(&mut subscriber).await, [(0, 1)]);
     assert_eq!(timeout(SECOND, subscriber.recv()).await, Ok(None));
     assert_eq!(timeout(SECOND, late.recv()).await, Ok(None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn close_wakes_every_waiting_subscriber() {
+    let hub = Hub::<u32>::new(1);
+    let mut subscribers = [hub.subscribe().await, hub.subscribe().await, hub.subscribe().await];
+    let mut waiters = subscribers.each_mut().map(|subscriber| spawn(subscriber.recv()));
+    for waiter in &mut waiters {
+        assert_pending!(waiter.poll());
+    }
+
+    hub.close().await;
+    settle().await;
+    for waiter in &mut waiters {
+        assert!(waiter.is_woken());
+        assert_eq!(assert_ready!(waiter.poll()), None);
+    }
 }
 
 #[tokio::test(start_paused = true)]

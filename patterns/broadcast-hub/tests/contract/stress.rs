@@ -12,7 +12,7 @@ use futures_util::FutureExt;
 use tokio::task::{JoinSet, yield_now};
 use tokio::time::timeout;
 
-use super::variant::{Hub, Subscriber};
+use super::variant::{Hub, Received, Subscriber};
 
 const MESSAGES: u64 = 100;
 const SUBSCRIBERS: usize = 3;
@@ -61,14 +61,15 @@ async fn round_with_gaps() {
 async fn check_gaps(mut subscriber: Subscriber<u64>, count: usize) {
     let mut previous = None;
     for _ in 0..count {
-        let Some((missed, number)) = recv_with_cancellation(&mut subscriber).await else {
+        let Some(Received { missed, message }) = recv_with_cancellation(&mut subscriber).await
+        else {
             assert!(previous.is_none_or(|last| last == MESSAGES - 1), "the last message is lost");
             return;
         };
         if let Some(previous) = previous {
-            assert_eq!(number, previous + missed + 1);
+            assert_eq!(message, previous + missed + 1);
         }
-        previous = Some(number);
+        previous = Some(message);
     }
 }
 
@@ -81,9 +82,9 @@ async fn round_without_gaps() {
         readers.spawn(async move {
             let mut received = Vec::new();
             for _ in 0..MESSAGES {
-                let (missed, number) = recv_with_cancellation(&mut subscriber).await.unwrap();
-                assert_eq!(missed, 0);
-                received.push(number);
+                let next = recv_with_cancellation(&mut subscriber).await.unwrap();
+                assert_eq!(next.missed, 0);
+                received.push(next.message);
             }
             received
         });
@@ -111,8 +112,8 @@ fn messages_of(publisher: u64) -> impl Iterator<Item = u64> {
     (publisher..MESSAGES).step_by(PUBLISHERS as usize)
 }
 
-/// Receives `(missed, message)`, sometimes after an attempt that is cancelled.
-async fn recv_with_cancellation(subscriber: &mut Subscriber<u64>) -> Option<(u64, u64)> {
+/// Receives a message, sometimes after an attempt that is cancelled.
+async fn recv_with_cancellation(subscriber: &mut Subscriber<u64>) -> Option<Received<u64>> {
     let attempt = if fastrand::bool() { subscriber.recv().now_or_never() } else { None };
     match attempt {
         Some(received) => received,

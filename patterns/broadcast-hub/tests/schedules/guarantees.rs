@@ -4,8 +4,6 @@
 //! preemptions, and fails on a panic or a deadlock. It returns the number of schedules, which the
 //! tests check to be sure that they explored something.
 //!
-//! `recv` returns `(missed, message)`, where `missed` counts the messages skipped just before it.
-//!
 //! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`. It
 //! also replaces `std` and `tokio` with the checker's versions.
 
@@ -16,7 +14,7 @@ use std::thread;
 
 use interleave::{block_on, holds, until_others_wait};
 
-use super::variant::{Hub, Subscriber};
+use super::variant::{Hub, Received, Subscriber};
 
 const PREEMPTIONS: usize = 2;
 
@@ -28,9 +26,25 @@ fn a_waiting_subscriber_is_always_woken() {
         let reader = thread::spawn(move || block_on(subscriber.recv()));
 
         block_on(hub.publish(1));
-        assert_eq!(reader.join().unwrap(), Some((0, 1)));
+        assert_eq!(reader.join().unwrap(), Some(Received { missed: 0, message: 1 }));
     });
     assert!(schedules > 3);
+}
+
+/// The hub stays open, because closing it would make up for a lost wakeup.
+#[test]
+fn a_subscriber_whose_message_is_evicted_is_woken_for_the_next() {
+    let schedules = holds(PREEMPTIONS, || {
+        let hub = Hub::new(1);
+        let mut subscriber = block_on(hub.subscribe());
+        let reader =
+            thread::spawn(move || while block_on(subscriber.recv()).unwrap().message < 2 {});
+
+        block_on(hub.publish(1));
+        block_on(hub.publish(2));
+        reader.join().unwrap();
+    });
+    assert!(schedules > 10);
 }
 
 #[test]
@@ -72,6 +86,22 @@ fn a_subscriber_that_races_with_close_still_ends() {
     assert!(schedules > 10);
 }
 
+/// In the channel variant, the subscription can be the second command in the queue after `Close`.
+#[test]
+fn a_subscriber_that_races_with_close_and_a_late_message_still_ends() {
+    let schedules = holds(1, || {
+        let hub = Hub::new(1);
+        let shared = hub.clone();
+        thread::spawn(move || {
+            block_on(shared.close());
+            block_on(shared.publish(1));
+        });
+
+        assert_eq!(receive_all(block_on(hub.subscribe())), []);
+    });
+    assert!(schedules > 3);
+}
+
 #[test]
 fn a_subscriber_that_leaves_while_waiting_does_not_affect_another() {
     let schedules = holds(PREEMPTIONS, || {
@@ -89,7 +119,7 @@ fn a_subscriber_that_leaves_while_waiting_does_not_affect_another() {
         });
 
         block_on(hub.publish(1));
-        assert_eq!(block_on(staying.recv()), Some((0, 1)));
+        assert_eq!(block_on(staying.recv()), Some(Received { missed: 0, message: 1 }));
         leaver.join().unwrap();
         assert_eq!(hub.subscriber_count(), 1);
     });
@@ -147,11 +177,11 @@ fn a_message_that_races_with_the_last_subscriber_leaving_is_not_kept() {
     assert!(schedules > 1);
 }
 
-/// Receives until the hub is closed.
+/// Receives until the hub is closed, and returns `(missed, message)` for each message.
 fn receive_all(mut subscriber: Subscriber<u64>) -> Vec<(u64, u64)> {
     let mut received = Vec::new();
-    while let Some(next) = block_on(subscriber.recv()) {
-        received.push(next);
+    while let Some(Received { missed, message }) = block_on(subscriber.recv()) {
+        received.push((missed, message));
     }
     received
 }

@@ -111,8 +111,8 @@ fn subscribing_after_reading_misses_a_change() {
 
         writer.join().unwrap();
         changes.close();
-        while let Some((_, change)) = block_on(subscriber.recv()) {
-            seen = change;
+        while let Some(change) = block_on(subscriber.recv()) {
+            seen = change.message;
         }
         assert!(seen == 2, "still sees {seen}");
     });

@@ -12,7 +12,7 @@ use std::time::Duration;
 use cancel_anywhere::{cancel_anywhere, holds};
 use tokio::time::sleep;
 
-use super::variant::PubSub;
+use super::variant::{PubSub, Received};
 
 #[test]
 fn a_cancelled_recv_loses_no_message_and_no_missed_count() {
@@ -35,7 +35,7 @@ fn a_cancelled_recv_loses_no_message_and_no_missed_count() {
         loop {
             let outcome = cancel_anywhere(subscriber.recv()).await;
             let Some(received) = outcome else { continue };
-            let Some((missed, _message)) = received else { break };
+            let Some(Received { missed, .. }) = received else { break };
             received_or_missed += missed + 1;
         }
         assert_eq!(received_or_missed, 5, "five messages were published to `news`");

@@ -8,12 +8,12 @@
 use futures_util::FutureExt;
 use tokio_test::{assert_pending, assert_ready, task::spawn};
 
-use super::variant::{PubSub, Subscriber};
+use super::variant::{PubSub, Received, Subscriber};
 
 /// Returns the messages that are waiting, each as `topic=body`.
 fn drain(subscriber: &mut Subscriber<u32>) -> Vec<String> {
     let mut received = Vec::new();
-    while let Some(Some((missed, message))) = subscriber.recv().now_or_never() {
+    while let Some(Some(Received { missed, message })) = subscriber.recv().now_or_never() {
         assert_eq!(missed, 0);
         received.push(format!("{}={}", message.topic, message.body));
     }
@@ -107,7 +107,7 @@ fn a_slow_subscriber_learns_how_many_messages_it_missed() {
         pub_sub.publish("news", number);
     }
 
-    let (missed, message) = slow.recv().now_or_never().flatten().unwrap();
+    let Received { missed, message } = slow.recv().now_or_never().flatten().unwrap();
     assert_eq!(missed, 90);
     assert_eq!(message.body, 90);
 }

@@ -3,7 +3,7 @@
 //! In the channel variant all topics share one buffer, so a busy topic can push out the messages of
 //! a quiet one.
 
-use pub_sub::lock::PubSub;
+use pub_sub::lock::{PubSub, Received};
 
 #[tokio::test]
 async fn a_busy_topic_does_not_displace_a_quiet_one_in_the_lock_variant() {
@@ -17,7 +17,7 @@ async fn a_busy_topic_does_not_displace_a_quiet_one_in_the_lock_variant() {
     }
     drop(pub_sub);
 
-    let (missed, message) = quiet.recv().await.unwrap();
+    let Received { missed, message } = quiet.recv().await.unwrap();
     assert_eq!(missed, 0);
     assert_eq!(message.body, 0);
 }

@@ -14,7 +14,7 @@ use futures_util::FutureExt;
 use tokio::task::{JoinSet, yield_now};
 use tokio::time::timeout;
 
-use super::variant::{PubSub, Subscriber};
+use super::variant::{PubSub, Received, Subscriber};
 
 const PUBLISHERS: usize = 2;
 const MESSAGES: usize = 100;
@@ -65,7 +65,7 @@ async fn subscribe_and_leave(pub_sub: PubSub<Body>) {
         yield_now().await;
 
         let received = subscriber.recv().now_or_never().flatten();
-        if let Some((_missed, message)) = received {
+        if let Some(Received { message, .. }) = received {
             assert!(message.topic.starts_with(pattern.trim_end_matches('*')));
         }
     }
@@ -73,7 +73,7 @@ async fn subscribe_and_leave(pub_sub: PubSub<Body>) {
 
 async fn expect_every_message(mut subscriber: Subscriber<Body>) {
     let mut received = [0; PUBLISHERS];
-    while let Some((missed, message)) = subscriber.recv().await {
+    while let Some(Received { missed, message }) = subscriber.recv().await {
         let Body { publisher, sequence } = message.body;
         assert_eq!(missed, 0);
         assert_eq!(sequence, received[publisher]);

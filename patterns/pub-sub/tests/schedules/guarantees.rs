@@ -10,7 +10,7 @@ use std::thread;
 
 use interleave::{block_on, holds};
 
-use super::variant::PubSub;
+use super::variant::{PubSub, Received};
 
 #[test]
 fn subscribing_while_the_last_subscriber_leaves_loses_no_message() {
@@ -21,7 +21,7 @@ fn subscribing_while_the_last_subscriber_leaves_loses_no_message() {
 
         let mut arriving = pub_sub.subscribe("news").unwrap();
         pub_sub.publish("news", 1);
-        let (missed, message) = block_on(arriving.recv()).unwrap();
+        let Received { missed, message } = block_on(arriving.recv()).unwrap();
         assert_eq!(missed, 0);
         assert_eq!(message.body, 1);
         leaver.join().unwrap();
@@ -41,7 +41,7 @@ fn every_message_is_received_or_counted_as_missed() {
         });
 
         let mut previous = 0;
-        while let Some((missed, message)) = block_on(subscriber.recv()) {
+        while let Some(Received { missed, message }) = block_on(subscriber.recv()) {
             assert_eq!(message.body, previous + missed + 1);
             previous = message.body;
         }

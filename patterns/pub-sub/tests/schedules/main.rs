@@ -16,7 +16,7 @@ extern crate self as broadcast_hub;
 // source file so that the checker sees the hub's lock too.
 #[path = "../../../broadcast-hub/src/lock.rs"]
 mod hub;
-use hub::{Hub, Subscriber};
+use hub::{Hub, Received, Subscriber};
 
 #[path = "../../src/topic.rs"]
 mod topic;

@@ -246,9 +246,9 @@ async fn broadcast_hub() {
     let subscribe = |name, time_per_message| {
         let mut subscriber = prices.subscribe();
         async move {
-            while let Some((missed, number)) = subscriber.recv().await {
+            while let Some(broadcast_hub::Received { missed, message }) = subscriber.recv().await {
                 // A missed message is drawn at the time at which it was published.
-                for skipped in number - missed..number {
+                for skipped in message - missed..message {
                     record("slow missed", Cross, ms(80 * skipped));
                 }
                 work(name, time_per_message).await;

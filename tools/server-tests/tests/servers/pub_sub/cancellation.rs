@@ -5,7 +5,7 @@
 //! error.
 
 use cancel_anywhere::cancel_anywhere;
-use pub_sub::redis::PubSub;
+use pub_sub::redis::{PubSub, Received};
 use test_support::sleep;
 
 use crate::chaos::RETRY_DELAY;
@@ -44,7 +44,7 @@ fn a_cancelled_publish_delivers_its_message_at_most_once_and_leaves_no_gap() {
 
         let mut bodies = Vec::new();
         while bodies.last() != Some(&2) {
-            let (missed, message) = subscriber.recv().await.unwrap();
+            let Received { missed, message } = subscriber.recv().await.unwrap();
             assert_eq!(missed, 0);
             bodies.push(message.body);
         }
@@ -64,7 +64,7 @@ fn a_cancelled_recv_loses_no_message_from_redis() {
         while received.is_none() {
             received = cancel_anywhere(subscriber.recv()).await;
         }
-        let (missed, message) = received.flatten().unwrap();
+        let Received { missed, message } = received.flatten().unwrap();
         assert_eq!(missed, 0);
         assert_eq!(message.body, 7);
     });

@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use pub_sub::redis::PubSub;
+use pub_sub::redis::{PubSub, Received};
 use serde_json::{Value, json};
 use test_support::{
     ReplicatedRedis, chaos_duration, open_with_retries, report, sleep, unix_time, wait_until,
@@ -69,7 +69,7 @@ async fn subscriber() {
     // Messages that were published before the subscription are not delivered.
     report(GAP);
 
-    while let Some((missed, message)) = subscription.recv().await {
+    while let Some(Received { missed, message }) = subscription.recv().await {
         if missed > 0 {
             report(GAP);
         }
@@ -121,7 +121,8 @@ async fn publishing_resumes_when_the_primary_becomes_a_replica() {
     redis.switch_over().await;
     topics.publish("orders", 1).await.expect_err("the old connection is read-only");
     wait_until("a message is published", async || topics.publish("orders", 2).await.is_ok()).await;
-    let (_missed, message) = timeout(60 * SECOND, subscription.recv()).await.unwrap().unwrap();
+    let Received { message, .. } =
+        timeout(60 * SECOND, subscription.recv()).await.unwrap().unwrap();
     assert_eq!(message.body, 2);
 
     let error = PubSub::<u32>::open(&redis.replica.url(), "shop", 10).await.unwrap_err();
