@@ -35,7 +35,7 @@ macro_rules! contenders {
 }
 
 fn jobs(suite: &mut Suite) {
-    let about = "one thread submits empty jobs, ignores their results and waits until all have \
+    let about = "one thread queues empty jobs that have no result, and waits until all have \
                  run; rayon's queue is unbounded.";
     let mut scenario = suite.scenario("worker-pool/jobs", "workers", about).note(NOTE);
     for workers in scenario.with_cores(&[1]) {
@@ -120,7 +120,7 @@ macro_rules! impl_pool_for_variant {
             }
 
             fn run(&self, job: impl FnOnce() + Send + 'static) {
-                self.submit(job);
+                self.execute(job);
             }
 
             fn run_with_result(

@@ -5,11 +5,11 @@
 //! dropping the last sender tells the workers to exit once the queue is drained. Each result comes
 //! back through a one-shot channel of its own, so a worker never waits to deliver it.
 
+use std::error::Error;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-pub use std::sync::mpsc::TrySendError;
 use std::thread::{self, ThreadId};
 use std::{fmt, io};
 
@@ -20,6 +20,19 @@ use crossbeam_channel::{Receiver, Sender, bounded};
 /// Clones share the workers and the queue. Dropping the last clone blocks until all queued jobs
 /// have run and the workers have exited. If one of the pool's own jobs drops it, the workers finish
 /// the queue in the background instead.
+///
+/// # Examples
+///
+/// ```
+/// use worker_pool::{Limits, Pool};
+///
+/// let pool = Pool::new(Limits { workers: 2, capacity: 10 }).unwrap();
+/// for job in 1..=5 {
+///     pool.execute(move || println!("job {job} runs"));
+/// }
+/// // Waits for all five jobs.
+/// drop(pool);
+/// ```
 #[derive(Clone, Debug)]
 pub struct Pool {
     /// Declared before `workers`, so that the last clone closes the channel before it joins them.
@@ -31,6 +44,18 @@ pub struct Pool {
 /// The result of a submitted job. Call [`join`](Self::join) on it, or `.await` it in async code.
 ///
 /// Dropping the handle does not cancel the job.
+///
+/// # Examples
+///
+/// ```
+/// use worker_pool::{Limits, Pool};
+///
+/// let pool = Pool::new(Limits::default()).unwrap();
+/// let answer = pool.submit(|| 6 * 7);
+/// let failure = pool.submit(|| panic!("corrupt file"));
+/// assert_eq!(answer.join().unwrap(), 42);
+/// assert!(failure.join().is_err());
+/// ```
 pub struct JoinHandle<T> {
     result: flume::Receiver<thread::Result<T>>,
     worker_ids: WorkerIds,
@@ -51,6 +76,18 @@ impl Default for Limits {
         Self { workers: cores, capacity: 100 }
     }
 }
+
+/// The error of [`Pool::try_submit`]: `capacity` jobs are already waiting.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct QueueFull;
+
+impl fmt::Display for QueueFull {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the pool's queue is full")
+    }
+}
+
+impl Error for QueueFull {}
 
 impl Pool {
     /// Starts the worker threads.
@@ -99,48 +136,46 @@ impl Pool {
         Ok(Self { jobs: sender, busy, workers: Arc::new(Workers { threads, ids }) })
     }
 
-    /// Queues a job, blocking while the queue is full.
+    /// Queues a job whose result is not needed, blocking while the queue is full.
+    ///
+    /// If the job panics, the worker continues with the next one.
     ///
     /// # Panics
     ///
     /// If called from a job of this pool. Only workers take jobs from the queue, so workers that
     /// block on it can deadlock. Use [`try_submit`](Self::try_submit) there.
+    pub fn execute(&self, job: impl FnOnce() + Send + 'static) {
+        self.enqueue(Box::new(job));
+    }
+
+    /// Queues a job and returns a handle to its result, blocking while the queue is full.
+    ///
+    /// # Panics
+    ///
+    /// If called from a job of this pool, like [`execute`](Self::execute).
     pub fn submit<F, T>(&self, job: F) -> JoinHandle<T>
     where
         F: FnOnce() -> T + Send + 'static,
         T: Send + 'static,
     {
-        assert!(!self.workers.ids.contains_current(), "use `try_submit` in a job of the same pool");
-
         let (job, handle) = self.package(job);
-        self.jobs.send(job).expect("workers outlive the sender");
+        self.enqueue(job);
         handle
     }
 
-    /// Queues a job without blocking.
+    /// Queues a job and returns a handle to its result, without blocking.
     ///
     /// # Errors
     ///
-    /// [`TrySendError::Full`] if the queue is full. It contains the job, so you can run it yourself
-    /// or try again. `Disconnected` never occurs, because the workers outlive the pool.
-    pub fn try_submit<F, T>(&self, job: F) -> Result<JoinHandle<T>, TrySendError<F>>
+    /// If the queue is full. The job is then dropped without running, so pass a clone of it if you
+    /// want to try again or to run it yourself.
+    pub fn try_submit<F, T>(&self, job: F) -> Result<JoinHandle<T>, QueueFull>
     where
         F: FnOnce() -> T + Send + 'static,
         T: Send + 'static,
     {
-        // A boxed job could not be given back as an `F`. So a placeholder takes its place in the
-        // queue, and the job follows only if the placeholder was accepted.
-        let (sender, receiver) = flume::bounded::<F>(1);
-        let (placeholder, handle) = self.package(move || {
-            let job = receiver.recv().expect("the job follows its placeholder");
-            job()
-        });
-
-        let queued = self.jobs.try_send(placeholder);
-        if queued.is_err() {
-            return Err(TrySendError::Full(job));
-        }
-        sender.send(job).expect("the placeholder waits for its job");
+        let (job, handle) = self.package(job);
+        self.jobs.try_send(job).map_err(|_| QueueFull)?;
         Ok(handle)
     }
 
@@ -152,6 +187,11 @@ impl Pool {
     /// Returns the number of workers that are running a job or delivering its result.
     pub fn busy(&self) -> usize {
         self.busy.load(Ordering::Relaxed)
+    }
+
+    fn enqueue(&self, job: Job) {
+        assert!(!self.workers.ids.contains_current(), "use `try_submit` in a job of the same pool");
+        self.jobs.send(job).expect("workers outlive the sender");
     }
 
     /// Wraps a job so that it sends its result, or its panic, to the returned handle.
@@ -218,7 +258,7 @@ type Job = Box<dyn FnOnce() + Send>;
 fn run_worker(jobs: &Receiver<Job>, busy: &AtomicUsize) {
     for job in jobs {
         busy.fetch_add(1, Ordering::Relaxed);
-        // Jobs catch their own panics. This catches an unwanted result that panics when dropped.
+        // A job from `execute` can panic, and so can dropping the unwanted result of any other.
         let _ = catch_unwind(AssertUnwindSafe(job));
         busy.fetch_sub(1, Ordering::Relaxed);
     }

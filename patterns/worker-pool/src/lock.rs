@@ -6,11 +6,11 @@
 //! in a slot of its own, so a worker never waits to deliver it.
 
 use std::collections::VecDeque;
+use std::error::Error;
 use std::future::poll_fn;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::sync::Arc;
-pub use std::sync::mpsc::TrySendError;
 use std::task::{Context, Poll, Waker};
 use std::thread::{self, ThreadId};
 use std::{fmt, io};
@@ -22,6 +22,19 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 /// Clones share the workers and the queue. Dropping the last clone blocks until all queued jobs
 /// have run and the workers have exited. If one of the pool's own jobs drops it, the workers finish
 /// the queue in the background instead.
+///
+/// # Examples
+///
+/// ```
+/// use worker_pool::lock::{Limits, Pool};
+///
+/// let pool = Pool::new(Limits { workers: 2, capacity: 10 }).unwrap();
+/// for job in 1..=5 {
+///     pool.execute(move || println!("job {job} runs"));
+/// }
+/// // Waits for all five jobs.
+/// drop(pool);
+/// ```
 #[derive(Clone)]
 pub struct Pool {
     queue: Arc<Queue>,
@@ -32,6 +45,18 @@ pub struct Pool {
 /// The result of a submitted job. Call [`join`](Self::join) on it, or `.await` it in async code.
 ///
 /// Dropping the handle does not cancel the job.
+///
+/// # Examples
+///
+/// ```
+/// use worker_pool::lock::{Limits, Pool};
+///
+/// let pool = Pool::new(Limits::default()).unwrap();
+/// let answer = pool.submit(|| 6 * 7);
+/// let failure = pool.submit(|| panic!("corrupt file"));
+/// assert_eq!(answer.join().unwrap(), 42);
+/// assert!(failure.join().is_err());
+/// ```
 pub struct JoinHandle<T> {
     slot: Arc<Slot<T>>,
     worker_ids: WorkerIds,
@@ -52,6 +77,18 @@ impl Default for Limits {
         Self { workers: cores, capacity: 100 }
     }
 }
+
+/// The error of [`Pool::try_submit`]: `capacity` jobs are already waiting.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct QueueFull;
+
+impl fmt::Display for QueueFull {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the pool's queue is full")
+    }
+}
+
+impl Error for QueueFull {}
 
 impl Pool {
     /// Starts the worker threads.
@@ -98,42 +135,51 @@ impl Pool {
         Ok(Self { queue, capacity, workers: Arc::new(started) })
     }
 
-    /// Queues a job, blocking while the queue is full.
+    /// Queues a job whose result is not needed, blocking while the queue is full.
+    ///
+    /// If the job panics, the worker continues with the next one.
     ///
     /// # Panics
     ///
     /// If called from a job of this pool. Only workers take jobs from the queue, so workers that
     /// block on it can deadlock. Use [`try_submit`](Self::try_submit) there.
+    pub fn execute(&self, job: impl FnOnce() + Send + 'static) {
+        self.enqueue(Box::new(job));
+    }
+
+    /// Queues a job and returns a handle to its result, blocking while the queue is full.
+    ///
+    /// # Panics
+    ///
+    /// If called from a job of this pool, like [`execute`](Self::execute).
     pub fn submit<F, T>(&self, job: F) -> JoinHandle<T>
     where
         F: FnOnce() -> T + Send + 'static,
         T: Send + 'static,
     {
-        assert!(!self.workers.ids.contains_current(), "use `try_submit` in a job of the same pool");
-
-        let mut state = self.queue.state.lock();
-        while state.jobs.len() == self.capacity {
-            self.queue.not_full.wait(&mut state);
-        }
-        self.push(state, job)
+        let (job, handle) = self.package(job);
+        self.enqueue(job);
+        handle
     }
 
-    /// Queues a job without blocking.
+    /// Queues a job and returns a handle to its result, without blocking.
     ///
     /// # Errors
     ///
-    /// [`TrySendError::Full`] if the queue is full. It contains the job, so you can run it yourself
-    /// or try again. `Disconnected` never occurs, because the workers outlive the pool.
-    pub fn try_submit<F, T>(&self, job: F) -> Result<JoinHandle<T>, TrySendError<F>>
+    /// If the queue is full. The job is then dropped without running, so pass a clone of it if you
+    /// want to try again or to run it yourself.
+    pub fn try_submit<F, T>(&self, job: F) -> Result<JoinHandle<T>, QueueFull>
     where
         F: FnOnce() -> T + Send + 'static,
         T: Send + 'static,
     {
+        let (job, handle) = self.package(job);
         let state = self.queue.state.lock();
         if state.jobs.len() == self.capacity {
-            return Err(TrySendError::Full(job));
+            return Err(QueueFull);
         }
-        Ok(self.push(state, job))
+        self.push(state, job);
+        Ok(handle)
     }
 
     /// Returns the number of jobs that are waiting for a worker.
@@ -146,22 +192,37 @@ impl Pool {
         self.queue.state.lock().busy
     }
 
+    fn enqueue(&self, job: Job) {
+        assert!(!self.workers.ids.contains_current(), "use `try_submit` in a job of the same pool");
+
+        let mut state = self.queue.state.lock();
+        while state.jobs.len() == self.capacity {
+            self.queue.not_full.wait(&mut state);
+        }
+        self.push(state, job);
+    }
+
     /// Appends a job under the same lock that the caller used to check for free space.
-    fn push<F, T>(&self, mut state: MutexGuard<'_, State>, job: F) -> JoinHandle<T>
+    fn push(&self, mut state: MutexGuard<'_, State>, job: Job) {
+        state.jobs.push_back(job);
+        drop(state);
+
+        self.queue.not_empty.notify_one();
+    }
+
+    /// Wraps a job so that it stores its result, or its panic, for the returned handle.
+    fn package<F, T>(&self, job: F) -> (Job, JoinHandle<T>)
     where
         F: FnOnce() -> T + Send + 'static,
         T: Send + 'static,
     {
         let slot = Arc::new(Slot::new());
         let handle = JoinHandle { slot: Arc::clone(&slot), worker_ids: self.workers.ids.clone() };
-        state.jobs.push_back(Box::new(move || {
+        let job = Box::new(move || {
             let result = catch_unwind(AssertUnwindSafe(job));
             slot.fill(result);
-        }));
-        drop(state);
-
-        self.queue.not_empty.notify_one();
-        handle
+        });
+        (job, handle)
     }
 }
 
@@ -215,7 +276,7 @@ impl<T> fmt::Debug for JoinHandle<T> {
 
 fn run_worker(queue: &Queue) {
     while let Some(job) = queue.start_job() {
-        // Jobs catch their own panics. This catches an unwanted result that panics when dropped.
+        // A job from `execute` can panic, and so can dropping the unwanted result of any other.
         let _ = catch_unwind(AssertUnwindSafe(job));
         queue.state.lock().busy -= 1;
     }

@@ -13,7 +13,7 @@ use std::thread;
 
 use tokio_test::{assert_pending, assert_ready, task::spawn};
 
-use super::variant::{Limits, Pool, TrySendError};
+use super::variant::{Limits, Pool, QueueFull};
 use crate::with_timeout;
 
 /// Keeps one worker busy until the returned sender is dropped.
@@ -42,15 +42,25 @@ fn all_workers_run_jobs_at_the_same_time() {
 }
 
 #[test]
-fn try_submit_returns_the_job_when_the_queue_is_full() {
+fn try_submit_drops_the_job_when_the_queue_is_full() {
+    /// Deadlocks if the pool drops it while holding its lock.
+    struct UsesPoolOnDrop(Arc<Pool>);
+
+    impl Drop for UsesPoolOnDrop {
+        fn drop(&mut self) {
+            self.0.queued();
+        }
+    }
+
     with_timeout(|| {
-        let pool = Pool::new(Limits { workers: 1, capacity: 1 }).unwrap();
+        let pool = Arc::new(Pool::new(Limits { workers: 1, capacity: 1 }).unwrap());
         let occupied = occupy_worker(&pool);
         let queued = pool.try_submit(|| "queued").unwrap();
 
-        let rejected = pool.try_submit(|| "rejected");
-        let Err(TrySendError::Full(job)) = rejected else { panic!("the queue is not full") };
-        assert_eq!(job(), "rejected");
+        let captured = UsesPoolOnDrop(Arc::clone(&pool));
+        let rejected = pool.try_submit(move || captured);
+        assert_eq!(rejected.unwrap_err(), QueueFull);
+        assert_eq!(Arc::strong_count(&pool), 1);
 
         drop(occupied);
         assert_eq!(queued.join().unwrap(), "queued");
@@ -118,6 +128,32 @@ fn a_panic_is_returned_by_the_handle_and_the_worker_continues() {
         let payload = failing.join().unwrap_err();
         assert_eq!(payload.downcast_ref(), Some(&"corrupt file"));
         assert_eq!(next.join().unwrap(), 7);
+    });
+}
+
+#[test]
+fn jobs_keep_their_order_after_a_panic_or_a_dropped_handle() {
+    with_timeout(|| {
+        let pool = Pool::new(Limits { workers: 1, capacity: 7 }).unwrap();
+        let (started, order) = sync_channel(5);
+        let record = |number| {
+            let started = started.clone();
+            move || started.send(number).unwrap()
+        };
+
+        let occupied = occupy_worker(&pool);
+        pool.execute(|| resume_unwind(Box::new(())));
+        let _kept = pool.submit(record(1));
+        let _failing = pool.submit(|| resume_unwind(Box::new(())));
+        let unwanted = pool.submit(record(2));
+        pool.execute(record(3));
+        let _also_kept = pool.try_submit(record(4)).unwrap();
+        pool.execute(record(5));
+        drop(unwanted);
+
+        drop(occupied);
+        drop(pool);
+        assert_eq!(order.try_iter().collect::<Vec<_>>(), [1, 2, 3, 4, 5]);
     });
 }
 
@@ -203,6 +239,10 @@ fn a_job_that_waits_for_its_own_pool_panics() {
         let shared = pool.clone();
         let submits = pool.submit(move || shared.submit(|| ()));
         assert!(submits.join().is_err());
+
+        let shared = pool.clone();
+        let executes = pool.submit(move || shared.execute(|| ()));
+        assert!(executes.join().is_err());
 
         let earlier = pool.submit(|| ());
         let joins = pool.submit(move || earlier.join());

@@ -13,7 +13,7 @@ use std::thread;
 
 use interleave::{block_on, calm, holds, until_others_wait};
 
-use super::variant::{Limits, Pool, TrySendError};
+use super::variant::{Limits, Pool};
 
 fn counting_job(runs: &Arc<AtomicUsize>) -> impl FnOnce() -> usize + Send + use<> {
     let runs = Arc::clone(runs);
@@ -55,6 +55,32 @@ fn submit_blocks_while_the_queue_is_full() {
 
         drop(release);
         caller.join().unwrap();
+    });
+    assert!(schedules > 10, "{schedules}");
+}
+
+/// The worker may take both jobs before a caller has refilled the queue. Only the first of them
+/// comes out of a full queue, but each must wake a caller.
+#[test]
+fn every_free_place_wakes_one_of_several_blocked_callers() {
+    let schedules = holds(1, || {
+        let pool = Pool::new(Limits { workers: 1, capacity: 2 }).unwrap();
+        let (release, released) = sync_channel::<()>(1);
+        let callers = calm(|| {
+            pool.submit(move || released.recv());
+            pool.execute(|| ());
+            pool.execute(|| ());
+            let callers = [pool.clone(), pool.clone()]
+                .map(|shared| thread::spawn(move || shared.execute(|| ())));
+            until_others_wait();
+            callers
+        });
+        assert!(callers.iter().all(|caller| !caller.is_finished()));
+
+        drop(release);
+        for caller in callers {
+            caller.join().unwrap();
+        }
     });
     assert!(schedules > 10, "{schedules}");
 }
@@ -182,10 +208,7 @@ fn a_follow_up_job_runs_even_if_its_parent_drops_the_pool() {
         // Depending on the schedule, either this job or the main thread drops the last clone.
         let shared = pool.clone();
         pool.submit(move || {
-            let follow_up = shared.try_submit(move || sender.send(7).unwrap());
-            if let Err(TrySendError::Full(job)) = follow_up {
-                job();
-            }
+            shared.try_submit(move || sender.send(7).unwrap()).unwrap();
         });
 
         drop(pool);
