@@ -102,26 +102,29 @@ fn demonstrate() -> Result<()> {
         Process::spawn_self(arguments).map(Some)
     };
     // Returns the position of the leader. Each key is written once, so any error can be retried.
-    let request = |command: Command| -> Result<usize> {
-        println!("\n== The client sends {command:?}.");
+    let write = |key: &str, value: &str| -> Result<usize> {
+        println!("The client writes {key} = {value}.");
+        let put = Command::Put { key: key.into(), value: value.into() };
         let mut client = Client::new(&addresses);
-        let value = execute(&mut client, &command).or_else(|_| execute(&mut client, &command))?;
-        println!("== Node {} answers {value:?}.", client.current + 1);
+        execute(&mut client, &put).or_else(|_| execute(&mut client, &put))?;
+        println!("A majority has it, so the leader, node {}, commits it.", client.current + 1);
         Ok(client.current)
     };
+    let read = |key: &str| execute(&mut Client::new(&addresses), &Command::Get { key: key.into() });
 
     let mut nodes = [start(0)?, start(1)?, start(2)?];
-    let first = request(Command::Put { key: "Ada".into(), value: "London".into() })?;
+    let first = write("Ada", "London")?;
 
+    println!("Killing node {}.", first + 1);
     nodes[first] = None; // Dropping a process kills it.
-    println!("\n== Node {} was killed.", first + 1);
-    let second = request(Command::Put { key: "Ben".into(), value: "Paris".into() })?;
+    let second = write("Ben", "Paris")?;
 
+    println!("Killing node {}, and starting node {} again.", second + 1, first + 1);
     nodes[second] = None;
-    println!("\n== Node {} was killed. Node {} restarts, and catches up.", second + 1, first + 1);
     nodes[first] = start(first)?;
-    request(Command::Get { key: "Ada".into() })?;
-    request(Command::Get { key: "Ben".into() })?;
+    assert_eq!(read("Ada")?.as_deref(), Some("London"));
+    assert_eq!(read("Ben")?.as_deref(), Some("Paris"));
     drop(nodes);
+    println!("After 2 killed leaders, the client reads back both writes.");
     Ok(())
 }

@@ -20,6 +20,30 @@ const INBOX_CAPACITY: usize = 1_000;
 /// A running Raft node whose state machine takes commands `C` and returns results `R`.
 ///
 /// Dropping the node stops it and waits for its thread to exit.
+///
+/// # Examples
+///
+/// ```
+/// use raft::{Config, ProposeError, channel::Node};
+/// use std::{thread, time::Duration};
+///
+/// let config = Config {
+///     id: 1,
+///     cluster: vec![1],
+///     heartbeat_interval: Duration::from_millis(5),
+///     election_timeout: Duration::from_millis(50),
+/// };
+/// let node = Node::start(config, Vec::new(), |_change| {}, |_message| {}, str::len);
+///
+/// // Even a node that is alone has to elect itself first.
+/// let length = loop {
+///     match node.propose("hello", Duration::from_secs(10)) {
+///         Err(ProposeError::NotLeader { .. }) => thread::sleep(Duration::from_millis(10)),
+///         result => break result,
+///     }
+/// };
+/// assert_eq!(length, Ok(5));
+/// ```
 pub struct Node<C, R> {
     inbox: Sender<Event<C, R>>,
     /// `None` only while the node is being dropped.

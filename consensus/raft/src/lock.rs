@@ -25,6 +25,30 @@ const OUTBOX_CAPACITY: usize = 1_000;
 ///
 /// Dropping the node stops it and waits for any running `save` or `apply`. Messages that are
 /// already queued may still be sent afterwards.
+///
+/// # Examples
+///
+/// ```
+/// use raft::{Config, ProposeError, lock::Node};
+/// use std::{thread, time::Duration};
+///
+/// let config = Config {
+///     id: 1,
+///     cluster: vec![1],
+///     heartbeat_interval: Duration::from_millis(5),
+///     election_timeout: Duration::from_millis(50),
+/// };
+/// let node = Node::start(config, Vec::new(), |_change| {}, |_message| {}, str::len);
+///
+/// // Even a node that is alone has to elect itself first.
+/// let length = loop {
+///     match node.propose("hello", Duration::from_secs(10)) {
+///         Err(ProposeError::NotLeader { .. }) => thread::sleep(Duration::from_millis(10)),
+///         result => break result,
+///     }
+/// };
+/// assert_eq!(length, Ok(5));
+/// ```
 pub struct Node<C, R> {
     shared: Arc<Shared<C, R>>,
     threads: Vec<JoinHandle<()>>,

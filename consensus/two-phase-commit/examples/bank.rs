@@ -86,8 +86,10 @@ fn demonstrate() -> Result<(), BoxError> {
     };
     // Starts a transfer from bank 1, and returns as soon as its account shows the given moment.
     let begin_transfer = |amount, moment: &dyn Fn(Account) -> bool| -> Result<_, BoxError> {
+        println!("\nBank 1 sends {amount} to bank 2.");
         let request = Transfer { from: 1, to: 2, amount };
-        let client = thread::spawn(move || transfer(coordinator, &request));
+        // The coordinator will be killed before it replies.
+        let client = thread::spawn(move || _ = request.send(coordinator));
         wait_until(|| call(one, &Request::Read).is_ok_and(moment) || client.is_finished())?;
         Ok(client)
     };
@@ -97,46 +99,46 @@ fn demonstrate() -> Result<(), BoxError> {
     let bank_two = start("account", two, &[])?;
     let process = start_coordinator()?;
 
-    println!("Both banks vote yes, and then bank 2 votes no.");
-    transfer(coordinator, &Transfer { from: 1, to: 2, amount: 10 });
-    transfer(coordinator, &Transfer { from: 2, to: 1, amount: 500 });
-    show()?;
+    transfer(coordinator, &Transfer { from: 1, to: 2, amount: 10 })?;
+    transfer(coordinator, &Transfer { from: 2, to: 1, amount: 500 })?;
 
-    println!("\nThe coordinator is killed after the first vote.");
     let client = begin_transfer(20, &|account| account.reserved > 0)?;
     drop(process);
+    println!("The coordinator is killed after the first vote.");
     client.join().expect("the client does not panic");
     show()?;
-    println!("It restarts, and aborts whatever has no commit record in its log.");
+    println!("It restarts, and aborts whatever has no commit record.");
     let process = start_coordinator()?;
     wait_for_recovery()?;
     show()?;
 
-    println!("\nThe coordinator and bank 2 are killed when only bank 1 has committed.");
     let before: Account = call(one, &Request::Read)?;
     let client = begin_transfer(30, &|account| account.balance < before.balance)?;
     drop((process, bank_two));
+    println!("Bank 1 commits. The coordinator and bank 2 are killed.");
     client.join().expect("the client does not panic");
     println!("Bank 2 restarts, and finds its vote in its log.");
     let _bank_two = start("account", two, &[])?;
     show()?;
-    println!("The coordinator restarts, and sends each unacknowledged commit again.");
+    println!("The coordinator restarts, and sends the commit again.");
     let _process = start_coordinator()?;
     wait_for_recovery()?;
     show()?;
 
     let accounts: [Account; 2] = [call(one, &Request::Read)?, call(two, &Request::Read)?];
-    assert_eq!(accounts[0].balance + accounts[1].balance, 200, "money was lost or created");
+    let total = accounts[0].balance + accounts[1].balance;
+    println!("Together the banks started with 200, and now have {total}.");
+    assert_eq!(total, 200, "money was lost or created");
     Ok(())
 }
 
-fn transfer(coordinator: SocketAddr, request: &Transfer) {
-    let result = match request.send(coordinator) {
-        Ok(Ok(())) => "committed".to_owned(),
-        Ok(Err(error)) => error.to_string(),
-        Err(error) => format!("no reply, so the outcome is unknown ({})", error.kind()),
-    };
-    println!("  {} from bank {} to bank {}: {result}", request.amount, request.from, request.to);
+fn transfer(coordinator: SocketAddr, request: &Transfer) -> Result<(), BoxError> {
+    println!("Bank {} sends {} to bank {}.", request.from, request.amount, request.to);
+    match request.send(coordinator)? {
+        Ok(()) => println!("  committed because both participants voted yes"),
+        Err(error) => println!("  {error}"),
+    }
+    Ok(())
 }
 
 fn describe(bank: SocketAddr) -> Result<String, BoxError> {

@@ -29,6 +29,20 @@ const INBOX_CAPACITY: usize = 128;
 /// Runs transactions that commit on all of their participants or on none. Threads can share it.
 ///
 /// Dropping it waits for the recovery threads to finish their round, and closes the log.
+///
+/// # Examples
+///
+/// ```
+/// use two_phase_commit::{CommitError, Operation, channel::Coordinator};
+///
+/// fn book(coordinator: &Coordinator, seat: Operation<'_>, room: Operation<'_>) {
+///     match coordinator.commit([seat, room]) {
+///         Ok(()) => println!("both are booked"),
+///         Err(CommitError::Aborted { .. }) => println!("neither is booked"),
+///         Err(CommitError::LogFailed) => println!("reopen the coordinator to find out"),
+///     }
+/// }
+/// ```
 #[derive(Debug)]
 pub struct Coordinator {
     // Fields are dropped in order: closing the two channels ends the threads, which are then joined.

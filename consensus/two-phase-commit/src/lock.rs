@@ -23,6 +23,20 @@ const RECOVERY_INTERVAL: Duration = Duration::from_secs(1);
 /// Runs transactions that commit on all of their participants or on none. Threads can share it.
 ///
 /// Dropping it waits for the recovery threads to finish their round, and closes the log.
+///
+/// # Examples
+///
+/// ```
+/// use two_phase_commit::{CommitError, Operation, lock::Coordinator};
+///
+/// fn book(coordinator: &Coordinator, seat: Operation<'_>, room: Operation<'_>) {
+///     match coordinator.commit([seat, room]) {
+///         Ok(()) => println!("both are booked"),
+///         Err(CommitError::Aborted { .. }) => println!("neither is booked"),
+///         Err(CommitError::LogFailed) => println!("reopen the coordinator to find out"),
+///     }
+/// }
+/// ```
 #[derive(Debug)]
 pub struct Coordinator {
     shared: Arc<Shared>,

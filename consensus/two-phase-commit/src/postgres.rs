@@ -24,6 +24,23 @@ use super::protocol::{Outcome, ParticipantId, TxId};
 ///
 /// It opens one connection for each concurrent transaction, and one more for recovery. The client
 /// blocks and has a runtime of its own, so neither use nor drop this inside an async task.
+///
+/// # Examples
+///
+/// ```
+/// use two_phase_commit::{Operation, Postgres, PrepareError};
+///
+/// // Pass the result to the coordinator's `commit`.
+/// fn take_one<'a>(stock: &'a Postgres, item: &'a str) -> Operation<'a> {
+///     stock.operation(move |db| {
+///         let sql = "UPDATE stock SET pieces = pieces - 1 WHERE item = $1 AND pieces > 0";
+///         match db.execute(sql, &[&item])? {
+///             0 => Err(PrepareError::VotedNo("sold out".into())),
+///             _ => Ok(()),
+///         }
+///     })
+/// }
+/// ```
 pub struct Postgres {
     id: ParticipantId,
     config: Config,

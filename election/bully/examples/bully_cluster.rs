@@ -12,7 +12,7 @@ use std::{env, thread};
 
 use bully::{Body, Config, Message, Node, NodeId, Token};
 use serde::{Deserialize, Serialize};
-use tcp_cluster::process::{Process, exit_with_parent, free_addresses};
+use tcp_cluster::process::{Process, exit_with_parent, free_addresses, is_child};
 use tcp_cluster::tcp::{Connection, Peer, serve};
 use tokio::task::spawn_blocking;
 use wal::{Entry, Options, Record, Wal};
@@ -94,7 +94,10 @@ async fn run_node(id: &str, folder: &str, addresses: &[String]) -> Result<()> {
         peers[&message.to].send(Request::Message(message));
     };
 
-    println!("  Node {id} starts with saved epoch {saved}.");
+    // In the demonstration, the parent process reports on all nodes.
+    if !is_child() {
+        println!("Node {id} starts with saved epoch {saved}.");
+    }
     let node = Node::start(config, saved, save, send);
     let mut leader = node.leader();
     let handle = move |request| match request {
@@ -108,7 +111,9 @@ async fn run_node(id: &str, folder: &str, addresses: &[String]) -> Result<()> {
 
     while leader.changed().await.is_ok() {
         let Some(token) = *leader.borrow_and_update() else { continue };
-        println!("  Node {id} knows that node {} leads in epoch {}.", token.id, token.epoch);
+        if !is_child() {
+            println!("Node {} leads in epoch {}.", token.id, token.epoch);
+        }
     }
     Err("the node has stopped".into())
 }
@@ -129,13 +134,16 @@ fn run_cluster() -> Result<()> {
 
     println!("Killing node 3.");
     drop(leader);
+    let killed = Instant::now();
     let second = wait_for_leader(2, &addresses[..2])?;
+    let failover = killed.elapsed();
 
     println!("Starting node 3 again.");
     let _leader = start(3)?;
     let third = wait_for_leader(3, &addresses)?;
 
     assert!(first < second && second < third, "each leader must have a greater token");
+    println!("Replacing the killed leader took {:.1} s.", failover.as_secs_f64());
     Ok(())
 }
 

@@ -18,6 +18,29 @@ use super::algorithm::{Config, Message, State, Token};
 ///
 /// Dropping it aborts its task but does not wait for that, so [`leader`](Self::leader) keeps its
 /// value a moment longer.
+///
+/// # Examples
+///
+/// ```
+/// use std::time::Duration;
+/// use bully::{Body, Config, Message, Token, lock::Node};
+///
+/// #[tokio::main]
+/// async fn main() {
+///     let config = Config {
+///         id: 1,
+///         cluster: vec![1, 2],
+///         heartbeat_interval: Duration::from_secs(1),
+///         election_timeout: Duration::from_secs(10),
+///     };
+///     let node = Node::start(config, 0, |_epoch| async {}, |message| println!("{message:?}"));
+///
+///     // Node 2 announces that it has won.
+///     node.receive(Message { from: 2, to: 1, body: Body::Coordinator { epoch: 1 } });
+///     let token = Token { epoch: 1, id: 2 };
+///     node.leader().wait_for(|leader| *leader == Some(token)).await.unwrap();
+/// }
+/// ```
 #[derive(Debug)]
 pub struct Node {
     shared: Arc<Shared>,

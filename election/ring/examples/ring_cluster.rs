@@ -12,7 +12,7 @@ use std::{env, thread};
 
 use ring::{Body, Claim, Config, Message, Node, NodeId, Token};
 use serde::{Deserialize, Serialize};
-use tcp_cluster::process::{Process, exit_with_parent, free_addresses};
+use tcp_cluster::process::{Process, exit_with_parent, free_addresses, is_child};
 use tcp_cluster::tcp::{Connection, Peer, serve};
 use tokio::task::spawn_blocking;
 use wal::{Entry, Options, Record, Wal};
@@ -86,21 +86,20 @@ async fn run_node(id: &str, folder: &str, addresses: &[String]) -> Result<()> {
 
     let mut printed = BTreeSet::new();
     let send = move |message: Message| {
-        // Acknowledgments are not printed, and neither are claims that only repeat an earlier one.
-        if let Body::Claim(Claim { token, elected, .. }) = message.body {
-            let is_new = printed.insert((message.to, token, elected));
+        // Only the claims of candidates are printed, and not their repetitions.
+        if let Body::Claim(Claim { token, elected: false, .. }) = message.body {
+            let is_new = printed.insert((message.to, token));
             if is_new {
-                let verb = if elected { "has won" } else { "claims" };
-                println!(
-                    "  {id} -> {}: node {} {verb} epoch {}",
-                    message.to, token.id, token.epoch
-                );
+                println!("  {id} -> {}: node {} wants to lead", message.to, token.id);
             }
         }
         peers[&message.to].send(Request::Message(message));
     };
 
-    println!("  Node {id} starts with saved epoch {saved}.");
+    // In the demonstration, the parent process reports on all nodes.
+    if !is_child() {
+        println!("Node {id} starts with saved epoch {saved}.");
+    }
     let node = Node::start(config, saved, save, send);
     let mut leader = node.leader();
     let handle = move |request| match request {
@@ -114,7 +113,9 @@ async fn run_node(id: &str, folder: &str, addresses: &[String]) -> Result<()> {
 
     while leader.changed().await.is_ok() {
         let Some(token) = *leader.borrow_and_update() else { continue };
-        println!("  Node {id} knows that node {} leads in epoch {}.", token.id, token.epoch);
+        if !is_child() {
+            println!("Node {} leads in epoch {}.", token.id, token.epoch);
+        }
     }
     Err("the node has stopped".into())
 }
@@ -128,20 +129,23 @@ fn run_cluster() -> Result<()> {
         Process::spawn_self(arguments)
     };
 
-    println!("Starting three nodes.");
+    println!("Starting three nodes, each of which sends to the next.");
     let _followers = [start(1)?, start(2)?];
     let leader = start(3)?;
     let first = wait_for_leader(3, &addresses)?;
 
     println!("Killing node 3.");
     drop(leader);
+    let killed = Instant::now();
     let second = wait_for_leader(2, &addresses[..2])?;
+    let failover = killed.elapsed();
 
     println!("Starting node 3 again.");
     let _leader = start(3)?;
     let third = wait_for_leader(3, &addresses)?;
 
     assert!(first < second && second < third, "each leader must have a greater token");
+    println!("Replacing the killed leader took {:.1} s.", failover.as_secs_f64());
     Ok(())
 }
 

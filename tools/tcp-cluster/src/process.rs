@@ -42,12 +42,17 @@ impl Drop for Process {
     }
 }
 
+/// Returns whether this process was started as a [`Process`], and not by hand.
+pub fn is_child() -> bool {
+    env::var_os(IS_CHILD).is_some()
+}
+
 /// Makes this process exit when its parent does, unless it was started by hand.
 ///
 /// The parent holds the other end of standard input, and the system closes that however the parent
 /// ends.
 pub fn exit_with_parent() {
-    if env::var_os(IS_CHILD).is_some() {
+    if is_child() {
         thread::spawn(|| {
             let _ = io::copy(&mut io::stdin(), &mut io::sink());
             process::exit(1);

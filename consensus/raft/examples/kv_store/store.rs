@@ -9,6 +9,7 @@ use std::{process, thread};
 
 use raft::{Config, Message, Node, NodeId, ProposeError, StateChange};
 use serde::{Deserialize, Serialize};
+use tcp_cluster::process::is_child;
 use tcp_cluster::tcp::{self, Connection, Peer};
 use wal::{Options, Record, Wal};
 
@@ -57,8 +58,10 @@ pub(crate) fn run_node(id: NodeId, folder: &Path, addresses: &[SocketAddr]) -> R
     };
 
     let (wal, saved) = open(id, folder)?;
-    let entries = saved.last().map_or(0, |last| last.kept_entries + last.new_entries.len());
-    println!("node {id} starts on {address} with {entries} entries in its log");
+    if !is_child() {
+        let entries = saved.last().map_or(0, |last| last.kept_entries + last.new_entries.len());
+        println!("Node {id} starts on {address} with {entries} entries in its log.");
+    }
     let save = move |change: StateChange<Command>| {
         let json = serde_json::to_vec(&change).expect("strings and numbers can be serialized");
         if let Err(error) = wal.force(&[Record::new(FORMAT_VERSION, &json)]) {
@@ -108,15 +111,17 @@ fn open(id: NodeId, folder: &Path) -> Result<(Wal, Vec<StateChange<Command>>)> {
     Ok((wal, saved))
 }
 
+/// Prints votes and writes. Reads are in the log too, but are not printed.
 fn print_change(id: NodeId, change: &StateChange<Command>) {
-    let term = change.current_term;
-    match change.voted_for {
-        _ if !change.new_entries.is_empty() => {}
-        Some(candidate) => println!("node {id}, term {term}: votes for node {candidate}"),
-        None => println!("node {id}, term {term}: has not voted"),
+    if let Some(candidate) = change.voted_for
+        && change.new_entries.is_empty()
+    {
+        println!("  node {id} votes for node {candidate} in term {}", change.current_term);
     }
     for (index, entry) in (change.kept_entries + 1..).zip(&change.new_entries) {
-        println!("node {id}, term {term}: log[{index}] = {entry:?}");
+        if let Command::Put { key, value } = &entry.command {
+            println!("  node {id} stores log entry {index}: {key} = {value}");
+        }
     }
 }
 
