@@ -98,9 +98,9 @@ impl<T> Clone for PubSub<T> {
 impl<T> Subscriber<T> {
     /// Waits for the next matching message.
     ///
-    /// `missed` is the number of matching messages that were skipped just before this one because
-    /// the subscriber was too slow. Returns `None` once the last `PubSub` has been dropped and no
-    /// message is left.
+    /// [`Received::missed`] is the number of matching messages that were skipped just before this
+    /// one because the subscriber was too slow. Returns `None` once the last `PubSub` has been
+    /// dropped and no message is left.
     ///
     /// # Cancel safety
     ///

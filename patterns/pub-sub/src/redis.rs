@@ -207,9 +207,10 @@ impl<T> Clone for PubSub<T> {
 impl<T> Subscriber<T> {
     /// Waits for the next matching message.
     ///
-    /// `missed` counts the matching messages that do not deserialize as `T` or were skipped because
-    /// the subscriber was too slow, plus the messages of any topic that never reached this process.
-    /// Returns `None` once this process's last `PubSub` has been dropped and no message is left.
+    /// [`Received::missed`] counts the matching messages that do not deserialize as `T` or were
+    /// skipped because the subscriber was too slow, plus the messages of any topic that never
+    /// reached this process. Returns `None` once this process's last `PubSub` has been dropped and
+    /// no message is left.
     ///
     /// # Cancel safety
     ///
