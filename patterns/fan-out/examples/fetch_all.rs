@@ -1,21 +1,22 @@
-//! Fetches pages, 8 at a time, and prints each result as it arrives.
+//! Fetches pages, three at a time, and collects the results in the order of the pages.
 //!
 //! `cargo run -p fan-out --example fetch_all -- http://example.com/ ...`
 //!
 //! For `https://` URLs, add `--features https` before `--example`. Without URLs it fetches from a
 //! built-in server, on which one page is missing and another never responds.
 
+use std::cell::Cell;
 use std::error::Error;
 use std::future::pending;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use std::{env, io};
 
-use fan_out::FanOut;
+use fan_out::fan_out;
 use reqwest::{Client, Url};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
-const CONCURRENCY: usize = 8;
+const CONCURRENCY: usize = 3;
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
@@ -37,19 +38,30 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
 /// Prints the size of each page, and returns the number of pages that failed.
 async fn fetch_all(client: &Client, urls: &[Url]) -> usize {
-    let mut results = FanOut::new(urls, CONCURRENCY, async |url| (url, fetch(client, url).await));
+    let start = Instant::now();
+    let now = || start.elapsed().as_secs_f64();
+    let work = Cell::new(0.0);
 
-    let mut failures = 0;
-    while let Some((url, result)) = results.next().await {
+    println!("{} requests, of which {CONCURRENCY} may run while the others wait", urls.len());
+    let results = fan_out(urls, CONCURRENCY, async |url| {
+        let started = now();
+        println!("{started:.1} s  {url} starts");
+        let result = fetch(client, url).await;
+        println!("{:.1} s  {url} finishes", now());
+        work.update(|seconds| seconds + now() - started);
+        result
+    })
+    .await;
+
+    println!("all results, collected in the order of the requests:");
+    for (url, result) in urls.iter().zip(&results) {
         match result {
-            Ok(size) => println!("{url}: {size} bytes"),
-            Err(error) => {
-                println!("{url}: {}", root_cause(&error.without_url()));
-                failures += 1;
-            }
+            Ok(size) => println!("  {url}: {size} bytes"),
+            Err(error) => println!("  {url}: {}", reason(error)),
         }
     }
-    failures
+    println!("took {:.1} s, instead of {:.1} s one after another", now(), work.get());
+    results.iter().filter(|result| result.is_err()).count()
 }
 
 /// Downloads a page and returns its size in bytes.
@@ -60,9 +72,13 @@ async fn fetch(client: &Client, url: &Url) -> reqwest::Result<usize> {
     Ok(body.len())
 }
 
-/// Returns the message of the innermost error, which says what actually went wrong.
-fn root_cause(error: &dyn Error) -> String {
-    error.source().map_or_else(|| error.to_string(), root_cause)
+/// Returns the HTTP status, or else the innermost error, which says what actually went wrong.
+fn reason(error: &reqwest::Error) -> String {
+    let mut cause: &dyn Error = error;
+    while let Some(source) = cause.source() {
+        cause = source;
+    }
+    error.status().map_or_else(|| cause.to_string(), |status| status.to_string())
 }
 
 fn parse(argument: &str) -> Result<Url, String> {
@@ -85,14 +101,11 @@ async fn start_server() -> Result<Vec<Url>, Box<dyn Error>> {
         }
     });
 
-    let mut urls = vec![base.join("silent")?, base.join("missing")?];
-    for number in 1..=24 {
-        urls.push(base.join(&format!("page/{number}"))?);
-    }
-    Ok(urls)
+    let paths = ["home", "silent", "missing", "news", "faq"];
+    Ok(paths.iter().map(|path| base.join(path)).collect::<Result<_, _>>()?)
 }
 
-/// Answers one HTTP request, with its path as the body.
+/// Answers one HTTP request after a delay, with its path as the body.
 async fn respond(connection: TcpStream) -> io::Result<()> {
     let mut connection = BufReader::new(connection);
     let mut request_line = String::new();
@@ -104,6 +117,9 @@ async fn respond(connection: TcpStream) -> io::Result<()> {
         "/missing" => "404 Not Found",
         _ => "200 OK",
     };
+    #[expect(clippy::disallowed_methods, reason = "simulates the network")]
+    tokio::time::sleep(Duration::from_millis(if path == "/missing" { 200 } else { 300 })).await;
+
     let headers = format!("Content-Length: {}\r\nConnection: close", path.len());
     let response = format!("HTTP/1.1 {status}\r\n{headers}\r\n\r\n{path}");
     connection.write_all(response.as_bytes()).await

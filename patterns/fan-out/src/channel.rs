@@ -26,6 +26,18 @@ use tokio::task::coop::consume_budget;
 /// # Cancel safety
 ///
 /// Dropping the future cancels the running work at its next `.await` and discards all results.
+///
+/// # Examples
+///
+/// ```
+/// use fan_out::channel::fan_out;
+///
+/// #[tokio::main]
+/// async fn main() {
+///     let squares = fan_out(1..=4, 2, async |number| number * number).await;
+///     assert_eq!(squares, [1, 4, 9, 16]);
+/// }
+/// ```
 pub async fn fan_out<Iter, Item, Fut, T>(
     items: impl IntoIterator<IntoIter = Iter>,
     limit: usize,

@@ -28,6 +28,18 @@ use tokio::task::coop::{Unconstrained, has_budget_remaining, poll_proceed, uncon
 ///
 /// Dropping the future drops the running work and discards all results. To stop early and keep
 /// them, use [`FanOut::until`].
+///
+/// # Examples
+///
+/// ```
+/// use fan_out::fan_out;
+///
+/// #[tokio::main]
+/// async fn main() {
+///     let squares = fan_out(1..=4, 2, async |number| number * number).await;
+///     assert_eq!(squares, [1, 4, 9, 16]);
+/// }
+/// ```
 pub async fn fan_out<Iter, Item, Fut, T>(
     items: impl IntoIterator<IntoIter = Iter>,
     limit: usize,
@@ -43,6 +55,28 @@ where
 /// Runs an async function on many items, and yields each result as soon as it is ready.
 ///
 /// The work makes progress only while a result is awaited. Dropping this cancels it.
+///
+/// # Examples
+///
+/// ```
+/// use fan_out::FanOut;
+/// use tokio::sync::Notify;
+///
+/// #[tokio::main]
+/// async fn main() {
+///     let found = Notify::new();
+///     let search = async |page| {
+///         if page == 3 {
+///             found.notify_one();
+///         }
+///         page
+///     };
+///
+///     // No page starts after the signal, and the results so far are kept.
+///     let pages = FanOut::new(1.., 1, search).until(found.notified());
+///     assert_eq!(pages.in_order().await, [1, 2, 3]);
+/// }
+/// ```
 // Every type has a parameter of its own, here and in `fan_out`. With `Input::Item` or a `map`
 // adapter in a field, rustc could not prove that a task which borrows its items is `Send`.
 #[must_use = "no work is done until a result is awaited"]

@@ -1,7 +1,36 @@
-#![doc = include_str!("../README.md")]
+//! Runs an async function on many items, at most N at a time, and collects the results.
+//!
+//! [`fan_out()`] returns the results in item order, whichever finishes first. Use a [`FanOut`] if
+//! the work discovers more work, if the items come from a stream, or to stop early.
+//!
+//! ```
+//! use fan_out::fan_out;
+//!
+//! #[tokio::main]
+//! async fn main() {
+//!     let site = String::from("example.com");
+//!     let fetch = async |page| format!("{site}/{page}");
+//!
+//!     let pages = fan_out(["about", "news", "faq"], 2, fetch).await;
+//!     assert_eq!(pages, ["example.com/about", "example.com/news", "example.com/faq"]);
+//! }
+//! ```
+//!
+//! There are three variants. [`in_task`] is the default, and runs the work in the caller's task, so
+//! that it may borrow. [`channel`] and [`lock`] run it in worker tasks on all cores, and have no
+//! `FanOut`.
+//!
+//! The recipe's page, `patterns/fan-out/README.md`, explains how they work and lists their
+//! guarantees and the common mistakes.
 
 pub mod channel;
 pub mod in_task;
 pub mod lock;
 
+#[doc(inline)]
 pub use in_task::{FanOut, fan_out};
+
+/// Runs the code on the recipe's page as doctests.
+#[cfg(doctest)]
+#[doc = include_str!("../README.md")]
+struct Readme;

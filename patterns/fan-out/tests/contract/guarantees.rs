@@ -40,6 +40,27 @@ async fn as_many_items_run_at_once_as_the_limit_allows() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn waiting_items_start_in_order_when_several_slots_become_free_at_once() {
+    let start = Instant::now();
+    let work = |seconds| async move {
+        let started = start.elapsed().as_secs();
+        sleep_seconds(seconds).await;
+        started
+    };
+
+    // The first four items finish together.
+    let started = finish(fan_out([1, 1, 1, 1, 5, 4, 3, 2, 9, 9], 4, work)).await;
+    assert_eq!(started, [0, 0, 0, 0, 1, 1, 1, 1, 3, 4]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_item_that_times_out_keeps_its_position_while_later_ones_overtake_it() {
+    let work = async |seconds| timeout(Duration::from_secs(7), sleep_seconds(seconds)).await.ok();
+    let results = finish(fan_out([99, 1, 2, 99, 3, 4], 2, work)).await;
+    assert_eq!(results, [None, Some(1), Some(2), None, Some(3), Some(4)]);
+}
+
 #[tokio::test]
 #[should_panic(expected = "the limit must be at least 1")]
 async fn a_limit_of_zero_panics() {
@@ -86,6 +107,25 @@ async fn a_panic_is_resumed_in_the_caller_without_waiting_for_other_items() {
         assert_eq!(panic.downcast_ref(), Some(&"a bad item"));
         assert_eq!(start.elapsed().as_secs(), 2);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_panic_cancels_the_running_items_and_starts_no_waiting_one() {
+    let started = Cell::new(0);
+    let finished = Arc::new(AtomicUsize::new(0));
+    let results = fan_out([9, 2, 9, 1, 1], 3, |seconds| {
+        started.update(|count| count + 1);
+        let finished = Arc::clone(&finished);
+        async move {
+            assert!(sleep_seconds(seconds).await != 2, "a bad item");
+            finished.fetch_add(1, SeqCst);
+        }
+    });
+    finish(AssertUnwindSafe(results).catch_unwind()).await.unwrap_err();
+
+    sleep_seconds(60).await;
+    assert_eq!(started.get(), 3);
+    assert_eq!(finished.load(SeqCst), 0);
 }
 
 #[tokio::test(start_paused = true)]

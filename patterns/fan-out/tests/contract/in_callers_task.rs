@@ -105,6 +105,12 @@ async fn a_stop_after_ten_results_keeps_those_and_the_running_ones() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn items_that_finish_after_a_stop_keep_their_order() {
+    let results = FanOut::new([4, 3, 2, 1], 3, sleep_seconds).until(sleep_seconds(1));
+    assert_eq!(finish(results.in_order()).await, [4, 3, 2]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_stop_ends_the_wait_for_an_idle_input_stream() {
     // The second item outlasts the stop, whose future panics if it is polled again.
     let input = stream::iter([1, 9]).chain(stream::pending());
