@@ -14,9 +14,9 @@ pub(crate) fn run(suite: &mut Suite) {
 
 fn handoff(suite: &mut Suite) {
     let about = "a number passes through a stage with one worker, which adds one to it; the default \
-                 capacity is 8.";
+                 capacity is 8 per worker.";
     let mut scenario = suite.scenario("pipeline/handoff", "slots", about);
-    for capacity in [Limits::default().capacity, 1_024] {
+    for capacity in [Limits::with_workers(1).capacity, 1_024] {
         let contender = |name, start_stage: fn(Numbers, Limits) -> Numbers| {
             Contender::new(name, move |count| {
                 let results = start_stage(numbers(count), Limits { workers: 1, capacity });
@@ -42,7 +42,7 @@ fn work(suite: &mut Suite) {
     for workers in scenario.with_cores(&[1]) {
         let contender = |name, start_stage: fn(Numbers, Limits) -> Numbers| {
             Contender::new(name, move |count| {
-                let results = start_stage(numbers(count), Limits { workers, ..Limits::default() });
+                let results = start_stage(numbers(count), Limits::with_workers(workers));
                 measure(results, count, compute)
             })
         };
@@ -57,16 +57,12 @@ fn work(suite: &mut Suite) {
 }
 
 fn lock(input: Numbers, limits: Limits, work: fn(u64) -> u64) -> Numbers {
-    let work = move |number| Ok::<_, ()>(work(number));
-    let results = pipeline::lock::stage(input.map(Ok), limits, work);
-    Box::new(results.map(Result::unwrap))
+    Box::new(pipeline::lock::map(input, limits, work))
 }
 
 fn channel(input: Numbers, Limits { workers, capacity }: Limits, work: fn(u64) -> u64) -> Numbers {
-    let work = move |number| Ok::<_, ()>(work(number));
     let limits = pipeline::channel::Limits { workers, capacity };
-    let results = pipeline::channel::stage(input.map(Ok), limits, work);
-    Box::new(results.map(Result::unwrap))
+    Box::new(pipeline::channel::map(input, limits, work))
 }
 
 fn add_one(number: u64) -> u64 {

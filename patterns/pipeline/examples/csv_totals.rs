@@ -1,88 +1,99 @@
-//! Sums the sales per region in a CSV file that may be larger than memory.
+//! Sums the sales per region in a CSV file that may be larger than memory, in three stages.
 //!
 //! Run `cargo run -p pipeline --example csv_totals [FILE]`. The file has the columns region, item
-//! and cents. Without a file, the example generates one.
+//! and cents. Without a file, the example runs on a sample in slow motion, and prints each step.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::{Seek, Write};
-use std::{env, iter};
+use std::fs::File;
+use std::io::{Cursor, Read};
+use std::sync::LazyLock;
+use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
+use std::time::{Duration, Instant};
+use std::{env, thread};
 
 use csv::{Reader, StringRecord};
 use pipeline::{Limits, stage};
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
-const LIMITS: Limits = Limits { workers: 2, capacity: 4 };
-/// Handing a single record to another thread would take longer than summing it.
+/// Handing a single record to another thread would take longer than parsing it.
 const RECORDS_PER_BATCH: usize = 1_000;
+const ONE_WORKER: Limits = Limits { workers: 1, capacity: 1 };
 
-/// Cents per region.
-type Totals = BTreeMap<String, u64>;
+static START: LazyLock<Instant> = LazyLock::new(Instant::now);
+static WORK_MILLISECONDS: AtomicU32 = AtomicU32::new(0);
 
 fn main() -> Result<(), Error> {
-    let file = match env::args().nth(1) {
-        Some(path) => File::open(&path).map_err(|error| format!("{path}: {error}"))?,
-        None => sample_file()?,
-    };
-    let file_kib = file.metadata()?.len() / 1024;
+    if let Some(path) = env::args().nth(1) {
+        let file = File::open(&path).map_err(|error| format!("{path}: {error}"))?;
+        return print_totals(file, Limits::default(), |_, _, _| ());
+    }
 
-    let mut totals = Totals::new();
-    for subtotals in stage(batches(file), LIMITS, sum_batch) {
-        for (region, cents) in subtotals? {
+    // A quoted field may contain a line break, so splitting the file into lines would be wrong.
+    let sales = "north,\"a lamp,\nwith cable\",1999\nsouth,a chair,4550\n".repeat(2_000);
+    print_totals(Cursor::new(format!("region,item,cents\n{sales}")), ONE_WORKER, slow_motion)?;
+
+    let work = f64::from(WORK_MILLISECONDS.load(SeqCst)) / 1000.0;
+    println!("the stages did {work:.1} s of work in {:.1} s", START.elapsed().as_secs_f64());
+    Ok(())
+}
+
+/// Runs the pipeline. Each stage calls `show` when it starts on a batch.
+fn print_totals(
+    file: impl Read + Send + 'static,
+    parsers: Limits,
+    show: fn(&str, usize, u32),
+) -> Result<(), Error> {
+    let mut records = Reader::from_reader(file).into_records().peekable();
+    let batches = (1..).map_while(move |number| {
+        records.peek()?;
+        show("stage 1 reads", number, 100);
+        let batch: csv::Result<Vec<_>> = records.by_ref().take(RECORDS_PER_BATCH).collect();
+        Some(batch.map(|batch| (number, batch)))
+    });
+
+    // This stage has no work but to read its input, on a thread of its own.
+    let read = stage(batches, ONE_WORKER, Ok);
+    let parsed = stage(read, parsers, move |(number, batch)| {
+        show("    stage 2 parses", number, 400);
+        batch.iter().map(parse).collect::<csv::Result<Vec<_>>>()
+    });
+
+    let mut totals = BTreeMap::<String, u64>::new();
+    for (number, sales) in (1..).zip(parsed) {
+        show("        stage 3 sums", number, 300);
+        for Sale { region, cents } in sales? {
             *totals.entry(region).or_default() += cents;
         }
     }
-
-    for (region, cents) in &totals {
-        println!("{region:>8} {:>12}.{:02}", cents / 100, cents % 100);
-    }
-    if let Some(memory_kib) = peak_memory_kib() {
-        println!("used {memory_kib} KiB of memory for a file of {file_kib} KiB");
+    for (region, cents) in totals {
+        println!("{region}: {}.{:02}", cents / 100, cents % 100);
     }
     Ok(())
 }
 
-/// Reads the file lazily, one batch of records at a time.
-fn batches(file: File) -> impl Iterator<Item = Result<Vec<StringRecord>, Error>> {
-    // Splitting the file into lines would be wrong, since a quoted field may contain a line break.
-    let mut records = Reader::from_reader(file).into_records();
-    iter::from_fn(move || {
-        let batch: csv::Result<Vec<_>> = records.by_ref().take(RECORDS_PER_BATCH).collect();
-        match batch {
-            Ok(batch) if batch.is_empty() => None,
-            Ok(batch) => Some(Ok(batch)),
-            Err(error) => Some(Err(error.into())),
-        }
-    })
+struct Sale {
+    region: String,
+    cents: u64,
 }
 
-fn sum_batch(sales: Vec<StringRecord>) -> Result<Totals, Error> {
-    let mut totals = Totals::new();
-    for sale in sales {
-        let (region, _item, cents): (&str, &str, u64) = sale.deserialize(None)?;
-        *totals.entry(region.to_owned()).or_default() += cents;
-    }
-    Ok(totals)
+fn parse(record: &StringRecord) -> csv::Result<Sale> {
+    let (region, _item, cents): (String, &str, u64) = record.deserialize(None)?;
+    Ok(Sale { region, cents })
 }
 
-/// Writes 800,000 sales to a temporary file. Half of them have a line break in a quoted field.
-fn sample_file() -> Result<File, Error> {
-    let mut file = tempfile::tempfile()?;
-    file.write_all(b"region,item,cents\n")?;
+/// Makes a step take longer, and prints it together with the time for which its thread was idle.
+fn slow_motion(step: &str, batch: usize, milliseconds: u32) {
+    thread_local!(static IDLE_SINCE: Cell<f64> = const { Cell::new(0.0) });
 
-    let sales = "north,\"a lamp,\nwith cable\",1999\nsouth,a chair,4550\n".repeat(10_000);
-    for _ in 0..40 {
-        file.write_all(sales.as_bytes())?;
-    }
+    let start = START.elapsed().as_secs_f64();
+    let end = start + f64::from(milliseconds) / 1000.0;
+    let idle = start - IDLE_SINCE.replace(end);
+    let waited = if idle > 0.05 { format!(" (waited {idle:.1} s)") } else { String::new() };
+    println!("{start:.1}-{end:.1} s  {step} batch {batch}{waited}");
 
-    file.rewind()?;
-    Ok(file)
-}
-
-/// Returns the peak memory use of this process. Only Linux reports it this way.
-fn peak_memory_kib() -> Option<u64> {
-    let status = fs::read_to_string("/proc/self/status").ok()?;
-    let value = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
-    value.trim().strip_suffix(" kB")?.parse().ok()
+    WORK_MILLISECONDS.fetch_add(milliseconds, SeqCst);
+    #[expect(clippy::disallowed_methods, reason = "simulates a much larger batch")]
+    thread::sleep(Duration::from_millis(milliseconds.into()));
 }

@@ -10,6 +10,7 @@
 //! limits how far the stage can run ahead of the consumer (backpressure).
 
 use std::any::Any;
+use std::convert::Infallible;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
@@ -30,7 +31,7 @@ pub struct Stage<T, E> {
     threads: Vec<JoinHandle<()>>,
 }
 
-/// The size of a stage. The default is one worker per core and a capacity of 8.
+/// The size of a stage. The default is [`Limits::with_workers`] with one worker per core.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// The number of threads, and so of items that can be worked on at once.
@@ -39,10 +40,21 @@ pub struct Limits {
     pub capacity: usize,
 }
 
+impl Limits {
+    /// Returns limits with a capacity of 8 items per worker.
+    ///
+    /// Results wait in the stage until all earlier ones are done. Unless the capacity grows with
+    /// the workers, they soon fill it behind one slow item, and then have nothing to do.
+    #[must_use]
+    pub fn with_workers(workers: usize) -> Self {
+        Self { workers, capacity: 8 * workers }
+    }
+}
+
 impl Default for Limits {
     fn default() -> Self {
         let cores = thread::available_parallelism().map_or(1, usize::from);
-        Self { workers: cores, capacity: 8 }
+        Self::with_workers(cores)
     }
 }
 
@@ -58,6 +70,19 @@ impl Default for Limits {
 /// # Panics
 ///
 /// If `workers` or `capacity` is 0, or the operating system refuses to start a thread.
+///
+/// # Examples
+///
+/// ```
+/// use pipeline::channel::{Limits, stage};
+///
+/// let lines = ["1", "two", "3"].map(Ok);
+/// let mut numbers = stage(lines, Limits::default(), str::parse::<u32>);
+///
+/// assert_eq!(numbers.next(), Some(Ok(1)));
+/// assert!(numbers.next().unwrap().is_err());
+/// assert_eq!(numbers.next(), None);
+/// ```
 pub fn stage<A, B, E>(
     input: impl IntoIterator<Item = Result<A, E>, IntoIter: Send + 'static>,
     limits: Limits,
@@ -94,6 +119,29 @@ where
     threads.push(feeder);
 
     Stage { pending: Some(pending), cutoff, threads }
+}
+
+/// Starts a [`stage`] whose input and work cannot fail, so its items are not wrapped in `Result`.
+///
+/// # Panics
+///
+/// In the same cases as [`stage`].
+///
+/// # Examples
+///
+/// ```
+/// use pipeline::channel::{Limits, map};
+///
+/// let lengths = map(["one", "three"], Limits::default(), str::len);
+/// assert_eq!(lengths.collect::<Vec<_>>(), [3, 5]);
+/// ```
+pub fn map<A: Send + 'static, B: Send + 'static>(
+    input: impl IntoIterator<Item = A, IntoIter: Send + 'static>,
+    limits: Limits,
+    work: impl Fn(A) -> B + Send + Sync + 'static,
+) -> impl Iterator<Item = B> {
+    let input = input.into_iter().map(Ok::<A, Infallible>);
+    stage(input, limits, move |item| Ok(work(item))).map(|Ok(result)| result)
 }
 
 impl<T, E> Iterator for Stage<T, E> {

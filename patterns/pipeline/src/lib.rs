@@ -1,6 +1,32 @@
-#![doc = include_str!("../README.md")]
+//! A pipeline, whose stages run at the same time, keep the input order and use bounded memory.
+//!
+//! A stage applies a function to each item of an iterator, on threads of its own. It is itself an
+//! iterator over the results, so it can be the input of the next stage. Start one with [`map`], or
+//! with [`stage`] if items can fail and the first error should stop the pipeline.
+//!
+//! ```
+//! use pipeline::{Limits, map};
+//!
+//! let lines = ["to be", "or not to be"];
+//! let shouted = map(lines, Limits::with_workers(1), str::to_uppercase);
+//! let joined = map(shouted, Limits::with_workers(4), |line| line.replace(' ', "-"));
+//!
+//! assert_eq!(joined.collect::<Vec<_>>(), ["TO-BE", "OR-NOT-TO-BE"]);
+//! ```
+//!
+//! There are two variants. [`lock`] is the default, and keeps the results in a queue behind a
+//! mutex. [`channel`] gives each result a channel of its own.
+//!
+//! The recipe's page, `patterns/pipeline/README.md`, explains how they work and lists their
+//! guarantees and the common mistakes.
 
 pub mod channel;
 pub mod lock;
 
-pub use lock::{Limits, Stage, stage};
+#[doc(inline)]
+pub use lock::{Limits, Stage, map, stage};
+
+/// Runs the code on the recipe's page as doctests.
+#[cfg(doctest)]
+#[doc = include_str!("../README.md")]
+struct Readme;

@@ -12,7 +12,7 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Barrier};
 use std::{iter, thread};
 
-use super::variant::{Limits, stage};
+use super::variant::{Limits, map, stage};
 use crate::{wait_until_unique, with_timeout};
 
 /// An item or a result. The error is the number that failed.
@@ -42,6 +42,16 @@ fn the_results_are_those_of_a_plain_loop() {
             let results = stage(doubled, Limits { workers, capacity }, |number| Ok(number + 1));
             assert!(results.eq((0..1_000).map(|number| Ok(number * 2 + 1))));
         }
+    });
+}
+
+#[test]
+fn map_takes_and_returns_plain_items() {
+    with_timeout(|| {
+        let limits = Limits { workers: 4, capacity: 4 };
+        let doubled = map(0..100, limits, |number| number * 2);
+        let results = map(doubled, limits, |number| number + 1);
+        assert!(results.eq((0..100).map(|number| number * 2 + 1)));
     });
 }
 
@@ -115,6 +125,25 @@ fn a_stage_holds_at_most_workers_plus_capacity_items() {
                 assert_eq!(results.next(), Some(Ok(read)));
             }
         }
+    });
+}
+
+#[test]
+fn the_default_capacity_keeps_every_worker_busy_behind_a_slow_item() {
+    with_timeout(|| {
+        let default = Limits::default();
+        assert_eq!(default.capacity, Limits::with_workers(default.workers).capacity);
+
+        // The first item takes as long as almost eight items on each of the other workers.
+        let last = 8 * 64 - 1;
+        let barrier = Barrier::new(2);
+        let results = map(0..=last, Limits::with_workers(64), move |number| {
+            if number == 0 || number == last {
+                barrier.wait();
+            }
+            number
+        });
+        assert!(results.eq(0..=last));
     });
 }
 
@@ -302,7 +331,10 @@ fn a_result_that_finishes_after_the_stage_was_dropped_is_dropped_too() {
 
 #[test]
 fn an_empty_input_has_no_results() {
-    with_timeout(|| assert_eq!(stage(iter::empty::<Number>(), Limits::default(), Ok).next(), None));
+    with_timeout(|| {
+        let limits = Limits { workers: 2, capacity: 1 };
+        assert_eq!(stage(iter::empty::<Number>(), limits, Ok).next(), None);
+    });
 }
 
 #[test]

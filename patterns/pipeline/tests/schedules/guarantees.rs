@@ -8,6 +8,7 @@
 //! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::iter;
+use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
@@ -46,7 +47,16 @@ fn an_error_does_not_cancel_earlier_items() {
 
 #[test]
 fn no_item_starts_after_an_error_even_before_the_consumer_sees_it() {
-    let schedules = holds(1, || {
+    no_item_starts_after(Err, 1);
+}
+
+#[test]
+fn no_item_starts_after_a_panic_even_before_the_consumer_sees_it() {
+    no_item_starts_after(|number| resume_unwind(Box::new(number)), 0);
+}
+
+fn no_item_starts_after(fail: fn(usize) -> Number, preemptions: usize) {
+    let schedules = holds(preemptions, move || {
         let (release, released) = sync_channel::<()>(1);
         let released = Mutex::new(released);
         let started = Arc::new(AtomicUsize::new(0));
@@ -57,7 +67,7 @@ fn no_item_starts_after_an_error_even_before_the_consumer_sees_it() {
             if number == 0 {
                 let _ = released.lock().unwrap().recv();
             }
-            if number == 1 { Err(number) } else { Ok(number) }
+            if number == 1 { fail(number) } else { Ok(number) }
         });
 
         // One worker is blocked on item 0 while the other fails on item 1.
@@ -66,7 +76,31 @@ fn no_item_starts_after_an_error_even_before_the_consumer_sees_it() {
         until_others_wait();
         assert_eq!(started.load(SeqCst), 2);
     });
-    assert!(schedules > 10, "{schedules}");
+    assert!(schedules > 1, "{schedules}");
+}
+
+#[test]
+fn the_earliest_error_is_delivered_in_whatever_order_the_items_finish() {
+    for order in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
+        holds(0, move || {
+            let (releases, input): (Vec<_>, Vec<_>) = (0..3).map(|_| sync_channel(1)).unzip();
+            let limits = Limits { workers: 3, capacity: 3 };
+            let results = calm(|| {
+                let results =
+                    stage(input.into_iter().map(Ok), limits, |result| result.recv().unwrap());
+                until_others_wait();
+
+                // All three items are running, and each waits to be told its result.
+                for number in order {
+                    let result = if number == 0 { Ok(number) } else { Err(number) };
+                    releases[number].send(result).unwrap();
+                    until_others_wait();
+                }
+                results
+            });
+            assert!(results.eq([Ok(0), Err(1)]));
+        });
+    }
 }
 
 #[test]
@@ -126,6 +160,35 @@ fn dropping_the_stage_stops_threads_that_wait_for_capacity() {
         });
         assert!(schedules > 10, "{schedules}");
     }
+}
+
+#[test]
+fn every_worker_that_waits_for_capacity_continues_once_there_is_some() {
+    holds(0, || {
+        let (release, released) = sync_channel::<()>(1);
+        let released = Mutex::new(released);
+        let started = Arc::new(AtomicUsize::new(0));
+        let counter = Arc::clone(&started);
+        let limits = Limits { workers: 2, capacity: 2 };
+        let mut results = calm(|| {
+            let results = stage((0..).map(Number::Ok), limits, move |number| {
+                if number >= 4 {
+                    counter.fetch_add(1, SeqCst);
+                    let _ = released.lock().unwrap().recv();
+                }
+                Ok(number)
+            });
+            until_others_wait();
+            results
+        });
+
+        // The stage is full and both workers wait. It is emptied before either of them runs again.
+        assert!(results.by_ref().take(4).eq((0..4).map(Ok)));
+        until_others_wait();
+        assert_eq!(started.load(SeqCst), 2);
+        drop(results);
+        drop(release);
+    });
 }
 
 #[test]

@@ -84,6 +84,9 @@ fn blank(item: &Item, file: &[Item]) -> Option<String> {
         blank_impl(item, target)
     } else if !item.is_public() || item.code.starts_with("pub use ") {
         None
+    } else if item.is_function() && item.head().contains("-> impl") {
+        // With `todo!()` as its body, the compiler could not infer the type that it returns.
+        Some(item.unchanged())
     } else if item.is_function() {
         Some(item.with_body(&format!("{INDENT}todo!()")))
     } else if item.has_private_fields() {
@@ -118,7 +121,7 @@ fn placeholder_fields(head: &str) -> String {
     let Some((_, generics)) = head.split_once('<') else {
         return format!("{INDENT}// Add your fields here.");
     };
-    let parameters = generics.trim_end().trim_end_matches('>');
+    let parameters = generics.trim_end().trim_end_matches('>').replace("'a", "&'a ()");
     let field = format!("placeholder: std::marker::PhantomData<({parameters},)>");
     format!("{INDENT}// Replace this with your fields.\n{INDENT}{field},")
 }
