@@ -45,14 +45,14 @@ fn contenders(workload: Workload) -> Vec<Contender<'static>> {
         workload.contender(
             "lock",
             lock::RwLock::new(Pair::default()),
-            move |lock| lock.read(read),
-            move |lock| lock.write(write),
+            move |lock| read(&lock.read()),
+            move |lock| write(&mut lock.write()),
         ),
         workload.contender(
             "channel",
             channel::RwLock::new(Pair::default()),
-            move |lock| lock.read(read),
-            move |lock| lock.write(write),
+            move |lock| read(&lock.read()),
+            move |lock| write(&mut lock.write()),
         ),
         workload.contender(
             "std",

@@ -1,79 +1,67 @@
-//! Reloads a routing table while other threads serve requests from it.
-//!
-//! No request sees half of an update, and an invalid configuration changes nothing.
+//! Reloads a server's configuration while requests read it. Their work is simulated by sleeping.
 //!
 //! `cargo run -p rw-lock --example config`
 
-use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::{mem, thread};
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::thread;
+use std::time::{Duration, Instant};
 
 use rw_lock::RwLock;
 
-/// Maps each path to the backend that serves it.
-type Routes = BTreeMap<String, String>;
-
-fn main() -> Result<(), String> {
-    let routes = RwLock::new(parse(&config(0))?);
-    let stop = AtomicBool::new(false);
-
-    thread::scope(|scope| {
-        for _ in 0..3 {
-            scope.spawn(|| {
-                while !stop.load(Ordering::Relaxed) {
-                    routes.read(serve_request);
-                }
-            });
-        }
-
-        // The readers must be stopped even if a reload fails, or the scope would never end.
-        let result = reload_many_times(&routes);
-        stop.store(true, Ordering::Relaxed);
-        result
-    })?;
-
-    // This configuration is invalid, because its line names no backend.
-    let result = reload(&routes, "/images");
-    if let Err(error) = result {
-        println!("rejected a reload: {error}");
-    }
-    routes.read(|routes| println!("current routes: {routes:?}"));
-    Ok(())
+struct Config {
+    version: u32,
 }
 
-/// Looks up two routes. Both lookups happen in one read, so they see the same version.
-fn serve_request(routes: &Routes) {
-    assert_eq!(routes["/"], routes["/images"]);
-}
+static READERS: AtomicUsize = AtomicUsize::new(0);
+static PEAK: AtomicUsize = AtomicUsize::new(0);
 
-fn reload_many_times(routes: &RwLock<Routes>) -> Result<(), String> {
-    for version in 1..=50 {
-        reload(routes, &config(version))?;
-    }
-    Ok(())
-}
+fn main() {
+    let start = Instant::now();
+    let log = |event: &str| println!("{:.1} s  {event}", start.elapsed().as_secs_f64());
 
-fn reload(routes: &RwLock<Routes>, config: &str) -> Result<(), String> {
-    // Parsing the new table and freeing the old one happen outside the lock, so that requests only
-    // wait for the swap.
-    let new = parse(config)?;
-    let old = routes.write(|current| mem::replace(current, new));
-    drop(old);
-    Ok(())
-}
+    let config = RwLock::new(Config { version: 1 });
 
-fn parse(config: &str) -> Result<Routes, String> {
-    let mut routes = Routes::new();
-    for line in config.lines() {
-        let Some((path, backend)) = line.split_once(' ') else {
-            return Err(format!("the line {line:?} names no backend"));
+    let serve = |request: u32| {
+        log(&format!("request {request} asks for a read lock"));
+        let config = config.read();
+        let readers = READERS.fetch_add(1, SeqCst) + 1;
+        PEAK.fetch_max(readers, SeqCst);
+        log(&format!("request {request} gets it and reads version {}", config.version));
+        sleep(600);
+        log(&format!("request {request} releases its read lock"));
+        READERS.fetch_sub(1, SeqCst);
+    };
+
+    let reload = || {
+        log("the reload asks for the write lock");
+        let mut config = config.write();
+        config.version += 1;
+        log(&format!("the reload gets it and writes version {}", config.version));
+        sleep(200);
+        log("the reload releases the write lock");
+        READERS.load(SeqCst)
+    };
+
+    let readers_during_write = thread::scope(|scope| {
+        let start_request = |request| {
+            scope.spawn(move || serve(request));
+            sleep(100);
         };
-        routes.insert(path.to_owned(), backend.to_owned());
-    }
-    Ok(routes)
+        start_request(1);
+        start_request(2);
+        let reload = scope.spawn(reload);
+        sleep(100);
+        // These two wait behind the reload, although only readers hold the lock.
+        start_request(3);
+        start_request(4);
+        reload.join().unwrap()
+    });
+
+    let peak = PEAK.load(SeqCst);
+    println!("up to {peak} readers at once, and {readers_during_write} during the write");
 }
 
-/// Returns what a real server would read from its configuration file.
-fn config(version: u32) -> String {
-    format!("/ backend-{version}\n/images backend-{version}\n")
+#[expect(clippy::disallowed_methods, reason = "simulates work")]
+fn sleep(milliseconds: u64) {
+    thread::sleep(Duration::from_millis(milliseconds));
 }

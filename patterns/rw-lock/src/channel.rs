@@ -1,23 +1,36 @@
 //! A readers-writer lock built on channels.
 //!
-//! One thread owns the value and lends it out, serving requests in the order in which they arrive,
-//! so no caller starves. It gives a reader a clone of an `Arc<T>` and moves on to the next request
-//! at once. For a writer it waits until all readers are done, sends the only remaining `Arc`, and
-//! waits to get it back.
+//! One thread owns the value and lends it out. A reader gets a clone of an `Arc<T>`. A writer waits
+//! until all clones have come back and gets the only `Arc`, which allows mutable access without
+//! `unsafe`. Dropping a guard sends its `Arc` back to the owner.
 //!
-//! Each reader also holds a sender of a channel on which nothing is ever sent. That channel
-//! disconnects when the last sender is dropped, which tells the owner that the readers are done.
+//! The owner queues the callers and serves them in order of arrival, so no caller starves. It never
+//! waits for anything but the next request, so it can always answer `try_read`.
 
-use std::convert::Infallible;
+use std::collections::VecDeque;
+use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, Sender, SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
 
-use scopeguard::guard;
-
 /// A lock that allows any number of readers or one writer at a time.
 ///
-/// The lock is not reentrant: calling it from inside one of its own closures can deadlock.
+/// It is not reentrant: locking it again while holding a guard can deadlock. A panic releases the
+/// lock without poisoning it, and leaves the value as it is.
+///
+/// # Examples
+///
+/// ```
+/// use rw_lock::channel::RwLock;
+///
+/// let fruits = RwLock::new(vec!["apple"]);
+/// let mut writer = fruits.write();
+/// writer.push("pear");
+/// assert!(fruits.try_read().is_none());
+///
+/// drop(writer);
+/// assert_eq!(fruits.read().len(), 2);
+/// ```
 #[derive(Debug)]
 pub struct RwLock<T> {
     /// This and `owner` are `None` only while the lock is being dropped.
@@ -25,27 +38,49 @@ pub struct RwLock<T> {
     owner: Option<JoinHandle<()>>,
 }
 
+/// Shared access to the value, which ends when this guard is dropped.
+#[derive(Debug)]
+#[must_use = "the lock is released as soon as this guard is dropped"]
+pub struct ReadGuard<'a, T> {
+    lock: &'a RwLock<T>,
+    value: Option<Arc<T>>,
+}
+
+/// Exclusive access to the value, which ends when this guard is dropped.
+#[derive(Debug)]
+#[must_use = "the lock is released as soon as this guard is dropped"]
+pub struct WriteGuard<'a, T> {
+    lock: &'a RwLock<T>,
+    value: Option<Arc<T>>,
+}
+
 #[derive(Debug)]
 enum Request<T> {
-    Read { reply: SyncSender<ReadAccess<T>> },
-    Write { reply: SyncSender<Arc<T>>, returned: Receiver<Arc<T>> },
+    Acquire(Waiter<T>),
+    TryRead(Reply<T>),
+    Release(Option<Arc<T>>),
 }
 
-/// Fields are dropped in order, so the clone is gone before the owner learns that the read is over.
 #[derive(Debug)]
-struct ReadAccess<T> {
-    value: Arc<T>,
-    _reading: SyncSender<Infallible>,
+enum Waiter<T> {
+    Reader(Reply<T>),
+    Writer(Reply<T>),
 }
 
-impl<T: Send + Sync + 'static> RwLock<T> {
+/// Only `try_read` can get `None`.
+type Reply<T> = SyncSender<Option<Arc<T>>>;
+
+impl<T> RwLock<T> {
     /// Starts the thread that owns `value`. Dropping the lock stops it.
     ///
     /// # Panics
     ///
     /// If the operating system refuses to start a thread.
-    pub fn new(value: T) -> Self {
-        #[allow(clippy::disallowed_methods, reason = "each thread queues at most one request")]
+    pub fn new(value: T) -> Self
+    where
+        T: Send + Sync + 'static,
+    {
+        #[allow(clippy::disallowed_methods, reason = "each guard queues at most one request")]
         let (sender, receiver) = mpsc::channel();
 
         // The value moves to the heap first, because it may not fit on the new thread's stack.
@@ -54,35 +89,71 @@ impl<T: Send + Sync + 'static> RwLock<T> {
         Self { requests: Some(sender), owner: Some(owner) }
     }
 
-    /// Calls `f` with shared access to the value, blocking while a writer is active or waiting.
-    ///
-    /// If `f` panics, the lock is released.
-    pub fn read<R>(&self, f: impl FnOnce(&T) -> R) -> R {
-        let (reply, response) = sync_channel(1);
-        self.send(Request::Read { reply });
-
-        let access = response.recv().expect("the owner answers every request");
-        f(&access.value)
+    /// Acquires shared access, blocking while a writer is active or waiting.
+    pub fn read(&self) -> ReadGuard<'_, T> {
+        let value = self.ask(|reply| Request::Acquire(Waiter::Reader(reply)));
+        ReadGuard { lock: self, value }
     }
 
-    /// Calls `f` with exclusive access to the value, blocking until that is possible.
+    /// Acquires shared access, or returns `None` if a writer is active or waiting.
     ///
-    /// If `f` panics, the lock is released and the value stays as `f` left it.
-    pub fn write<R>(&self, f: impl FnOnce(&mut T) -> R) -> R {
-        let (reply, response) = sync_channel(1);
-        let (give_back, returned) = sync_channel(1);
-        self.send(Request::Write { reply, returned });
+    /// It waits only for the reply of the thread that owns the value.
+    pub fn try_read(&self) -> Option<ReadGuard<'_, T>> {
+        let value = self.ask(Request::TryRead)?;
+        Some(ReadGuard { lock: self, value: Some(value) })
+    }
 
-        let value = response.recv().expect("the owner answers every request");
-        let mut value = guard(value, |value| {
-            give_back.send(value).expect("the owner is waiting for the value");
-        });
-        f(Arc::get_mut(&mut value).expect("all readers have dropped their clones"))
+    /// Acquires exclusive access, blocking until that is possible.
+    pub fn write(&self) -> WriteGuard<'_, T> {
+        let value = self.ask(|reply| Request::Acquire(Waiter::Writer(reply)));
+        WriteGuard { lock: self, value }
+    }
+
+    fn ask(&self, request: impl FnOnce(Reply<T>) -> Request<T>) -> Option<Arc<T>> {
+        let (reply, response) = sync_channel(1);
+        self.send(request(reply));
+        response.recv().expect("the owner answers every request")
     }
 
     fn send(&self, request: Request<T>) {
         let requests = self.requests.as_ref().expect("the sender is only taken in `drop`");
         requests.send(request).expect("the owner runs until the lock is dropped");
+    }
+}
+
+fn run_owner<T>(value: Arc<T>, requests: Receiver<Request<T>>) {
+    // This is `None` while a writer has the value.
+    let mut value = Some(value);
+    let mut queue = VecDeque::new();
+
+    for request in requests {
+        match request {
+            Request::Acquire(waiter) => queue.push_back(waiter),
+            Request::TryRead(reply) => {
+                let lent = if queue.is_empty() { value.clone() } else { None };
+                reply.send(lent).expect("the caller is waiting for the reply");
+            }
+            // A reader's clone replaces the owner's, so there is one clone fewer.
+            Request::Release(returned) => value = returned,
+        }
+
+        while let Some(waiter) = queue.pop_front_if(|waiter| waiter.can_start(value.as_ref())) {
+            let sent = match waiter {
+                Waiter::Reader(reply) => reply.send(value.clone()),
+                Waiter::Writer(reply) => reply.send(value.take()),
+            };
+            sent.expect("the caller is waiting for the reply");
+        }
+    }
+}
+
+impl<T> Waiter<T> {
+    fn can_start(&self, value: Option<&Arc<T>>) -> bool {
+        let Some(value) = value else { return false };
+        match self {
+            Self::Reader(_) => true,
+            Self::Writer(_) => Arc::strong_count(value) == 1,
+        }
     }
 }
 
@@ -97,25 +168,36 @@ impl<T> Drop for RwLock<T> {
     }
 }
 
-fn run_owner<T>(mut value: Arc<T>, requests: Receiver<Request<T>>) {
-    let (mut reading, mut readers_done) = sync_channel(1);
+impl<T> Drop for ReadGuard<'_, T> {
+    fn drop(&mut self) {
+        self.lock.send(Request::Release(self.value.take()));
+    }
+}
 
-    for request in requests {
-        match request {
-            Request::Read { reply } => {
-                let access = ReadAccess { value: Arc::clone(&value), _reading: reading.clone() };
-                reply.send(access).expect("the reader is waiting for the reply");
-            }
-            Request::Write { reply, returned } => {
-                // `recv` returns once every sender is gone: this one and those of the readers.
-                drop(reading);
-                let _ = readers_done.recv();
+impl<T> Drop for WriteGuard<'_, T> {
+    fn drop(&mut self) {
+        self.lock.send(Request::Release(self.value.take()));
+    }
+}
 
-                reply.send(value).expect("the writer is waiting for the reply");
-                value = returned.recv().expect("a writer returns the value even if it panics");
+impl<T> Deref for ReadGuard<'_, T> {
+    type Target = T;
 
-                (reading, readers_done) = sync_channel(1);
-            }
-        }
+    fn deref(&self) -> &T {
+        self.value.as_ref().expect("a guard has the value until it is dropped")
+    }
+}
+
+impl<T> Deref for WriteGuard<'_, T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        self.value.as_ref().expect("a guard has the value until it is dropped")
+    }
+}
+
+impl<T> DerefMut for WriteGuard<'_, T> {
+    fn deref_mut(&mut self) -> &mut T {
+        self.value.as_mut().and_then(Arc::get_mut).expect("a writer has the only `Arc`")
     }
 }

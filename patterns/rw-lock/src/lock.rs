@@ -9,19 +9,50 @@
 //! numbered tickets and run in that order. As a result, no caller starves.
 
 use std::mem;
+use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 use parking_lot::{Condvar, Mutex};
-use scopeguard::guard;
 
 /// A lock that allows any number of readers or one writer at a time.
 ///
-/// The lock is not reentrant: calling it from inside one of its own closures can deadlock.
+/// It is not reentrant: locking it again while holding a guard can deadlock. A panic releases the
+/// lock without poisoning it, and leaves the value as it is.
+///
+/// # Examples
+///
+/// ```
+/// use rw_lock::RwLock;
+///
+/// let fruits = RwLock::new(vec!["apple"]);
+/// let mut writer = fruits.write();
+/// writer.push("pear");
+/// assert!(fruits.try_read().is_none());
+///
+/// drop(writer);
+/// assert_eq!(fruits.read().len(), 2);
+/// ```
 #[derive(Debug)]
 pub struct RwLock<T> {
     state: Mutex<State<T>>,
     readers_turn: Condvar,
     writers_turn: Condvar,
+}
+
+/// Shared access to the value, which ends when this guard is dropped.
+#[derive(Debug)]
+#[must_use = "the lock is released as soon as this guard is dropped"]
+pub struct ReadGuard<'a, T> {
+    lock: &'a RwLock<T>,
+    value: Option<Arc<T>>,
+}
+
+/// Exclusive access to the value, which ends when this guard is dropped.
+#[derive(Debug)]
+#[must_use = "the lock is released as soon as this guard is dropped"]
+pub struct WriteGuard<'a, T> {
+    lock: &'a RwLock<T>,
+    value: Option<Arc<T>>,
 }
 
 #[derive(Debug)]
@@ -54,23 +85,8 @@ impl<T> RwLock<T> {
         }
     }
 
-    /// Calls `f` with shared access to the value, blocking while a writer is active or waiting.
-    ///
-    /// If `f` panics, the lock is released.
-    pub fn read<R>(&self, f: impl FnOnce(&T) -> R) -> R {
-        let value = guard(self.begin_read(), |value| self.end_read(value));
-        f(&value)
-    }
-
-    /// Calls `f` with exclusive access to the value, blocking until that is possible.
-    ///
-    /// If `f` panics, the lock is released and the value stays as `f` left it.
-    pub fn write<R>(&self, f: impl FnOnce(&mut T) -> R) -> R {
-        let mut value = guard(self.begin_write(), |value| self.end_write(value));
-        f(Arc::get_mut(&mut value).expect("all readers have dropped their clones"))
-    }
-
-    fn begin_read(&self) -> Arc<T> {
+    /// Acquires shared access, blocking while a writer is active or waiting.
+    pub fn read(&self) -> ReadGuard<'_, T> {
         let mut state = self.state.lock();
 
         let writes_finished = state.writes_finished;
@@ -83,22 +99,21 @@ impl<T> RwLock<T> {
                 self.readers_turn.wait(&mut state);
             }
         }
-        state.value.clone().expect("no writer starts while a reader is active")
+        ReadGuard { lock: self, value: state.value.clone() }
     }
 
-    fn end_read(&self, value: Arc<T>) {
-        // The clone must be gone before a writer can start.
-        drop(value);
-
+    /// Acquires shared access, or returns `None` if a writer is active or waiting.
+    pub fn try_read(&self) -> Option<ReadGuard<'_, T>> {
         let mut state = self.state.lock();
-        state.active_readers -= 1;
-        if state.active_readers == 0 {
-            // Only one writer has the right ticket, and `notify_one` might wake another.
-            self.writers_turn.notify_all();
+        if state.writes_requested != state.writes_finished {
+            return None;
         }
+        state.active_readers += 1;
+        Some(ReadGuard { lock: self, value: state.value.clone() })
     }
 
-    fn begin_write(&self) -> Arc<T> {
+    /// Acquires exclusive access, blocking until that is possible.
+    pub fn write(&self) -> WriteGuard<'_, T> {
         let mut state = self.state.lock();
 
         let ticket = state.writes_requested;
@@ -106,20 +121,58 @@ impl<T> RwLock<T> {
         while state.writes_finished != ticket || state.active_readers > 0 {
             self.writers_turn.wait(&mut state);
         }
-        state.value.take().expect("the previous writer has returned the value")
+        WriteGuard { lock: self, value: state.value.take() }
     }
+}
 
-    fn end_write(&self, value: Arc<T>) {
-        let mut state = self.state.lock();
-        state.value = Some(value);
+impl<T> Drop for ReadGuard<'_, T> {
+    fn drop(&mut self) {
+        // The clone must be gone before a writer can start.
+        self.value = None;
+
+        let mut state = self.lock.state.lock();
+        state.active_readers -= 1;
+        if state.active_readers == 0 {
+            // Only one writer has the right ticket, and `notify_one` might wake another.
+            self.lock.writers_turn.notify_all();
+        }
+    }
+}
+
+impl<T> Drop for WriteGuard<'_, T> {
+    fn drop(&mut self) {
+        let mut state = self.lock.state.lock();
+        state.value = self.value.take();
         state.writes_finished += 1;
 
         // Admitting the readers here, before they wake up, keeps the next writer from overtaking.
         state.active_readers = mem::take(&mut state.waiting_readers);
         if state.active_readers > 0 {
-            self.readers_turn.notify_all();
+            self.lock.readers_turn.notify_all();
         } else {
-            self.writers_turn.notify_all();
+            self.lock.writers_turn.notify_all();
         }
+    }
+}
+
+impl<T> Deref for ReadGuard<'_, T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        self.value.as_ref().expect("a guard has the value until it is dropped")
+    }
+}
+
+impl<T> Deref for WriteGuard<'_, T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        self.value.as_ref().expect("a guard has the value until it is dropped")
+    }
+}
+
+impl<T> DerefMut for WriteGuard<'_, T> {
+    fn deref_mut(&mut self) -> &mut T {
+        self.value.as_mut().and_then(Arc::get_mut).expect("a writer has the only `Arc`")
     }
 }

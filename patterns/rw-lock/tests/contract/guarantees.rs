@@ -24,9 +24,31 @@ fn many_readers_hold_the_lock_at_once() {
         let all_reading = Barrier::new(READERS);
         thread::scope(|scope| {
             for _ in 0..READERS {
-                scope.spawn(|| lock.read(|()| all_reading.wait()));
+                scope.spawn(|| {
+                    let _guard = lock.read();
+                    all_reading.wait();
+                });
             }
         });
+    });
+}
+
+#[test]
+fn try_read_succeeds_during_a_read_but_not_during_a_write() {
+    with_timeout(|| {
+        let lock = RwLock::new(0);
+
+        let reader = lock.read();
+        assert_eq!(lock.try_read().as_deref(), Some(&0));
+        drop(reader);
+
+        let mut writer = lock.write();
+        *writer = 1;
+        assert!(lock.try_read().is_none());
+        drop(writer);
+
+        assert_eq!(lock.try_read().as_deref(), Some(&1));
+        drop(lock.write());
     });
 }
 
@@ -53,7 +75,8 @@ fn overlapping_readers_do_not_starve_a_writer() {
             for _ in 0..2 {
                 scope.spawn(|| {
                     while !written.load(SeqCst) {
-                        lock.read(|()| wait_for_next_reader());
+                        let _guard = lock.read();
+                        wait_for_next_reader();
                     }
                 });
             }
@@ -62,7 +85,8 @@ fn overlapping_readers_do_not_starve_a_writer() {
             while reads.load(SeqCst) < 10 {
                 thread::yield_now();
             }
-            lock.write(|()| written.store(true, SeqCst));
+            let _guard = lock.write();
+            written.store(true, SeqCst);
         });
     });
 }
@@ -92,15 +116,16 @@ fn busy_writers_do_not_starve_other_callers() {
             for _ in 0..3 {
                 scope.spawn(|| {
                     while !done.load(SeqCst) {
-                        lock.write(|()| slow_write());
+                        let _guard = lock.write();
+                        slow_write();
                     }
                 });
             }
             for _ in 0..10 {
                 wait_for_next_write();
-                lock.read(|()| ());
+                drop(lock.read());
                 wait_for_next_write();
-                lock.write(|()| ());
+                drop(lock.write());
             }
             done.store(true, SeqCst);
         });
@@ -113,19 +138,20 @@ fn a_panic_releases_the_lock_and_leaves_the_value_as_it_is() {
         let lock = RwLock::new(0);
 
         let write = catch_unwind(AssertUnwindSafe(|| {
-            lock.write(|value| {
-                *value = 1;
-                panic!("this write panics on purpose");
-            });
+            let mut value = lock.write();
+            *value = 1;
+            panic!("this write panics on purpose");
         }));
         assert!(write.is_err());
 
-        let read =
-            catch_unwind(AssertUnwindSafe(|| lock.read(|_| panic!("this read panics on purpose"))));
+        let read = catch_unwind(AssertUnwindSafe(|| {
+            let _guard = lock.read();
+            panic!("this read panics on purpose");
+        }));
         assert!(read.is_err());
 
-        lock.write(|value| *value += 1);
-        assert_eq!(lock.read(|value| *value), 2);
+        *lock.write() += 1;
+        assert_eq!(*lock.read(), 2);
     });
 }
 
@@ -135,8 +161,8 @@ fn the_lock_works_in_the_destructor_of_a_thread_local() {
 
     impl Drop for IncrementOnDrop {
         fn drop(&mut self) {
-            let before = self.0.read(|value| *value);
-            self.0.write(|value| *value = before + 1);
+            let before = *self.0.read();
+            *self.0.write() = before + 1;
         }
     }
 
@@ -152,11 +178,11 @@ fn the_lock_works_in_the_destructor_of_a_thread_local() {
             LOCAL.with(|local| {
                 local.get_or_init(|| IncrementOnDrop(Arc::clone(&shared)));
             });
-            shared.read(|_| ());
+            drop(shared.read());
         });
 
         exiting.join().unwrap();
-        assert_eq!(lock.read(|value| *value), 1);
+        assert_eq!(*lock.read(), 1);
     });
 }
 
@@ -171,7 +197,7 @@ fn the_value_may_be_larger_than_the_default_stack() {
         let creator = with_large_stack.spawn(|| Arc::new(RwLock::new([1_u8; 4 * MIB]))).unwrap();
         let lock = creator.join().unwrap();
 
-        lock.write(|bytes| bytes[0] = 2);
-        lock.read(|bytes| assert_eq!(bytes[..2], [2, 1]));
+        lock.write()[0] = 2;
+        assert_eq!(lock.read()[..2], [2, 1]);
     });
 }

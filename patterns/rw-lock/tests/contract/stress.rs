@@ -33,7 +33,7 @@ fn random_operations_never_overlap_a_write_or_lose_one() {
                     scope.spawn(|| run_operations(&lock, &writes));
                 }
             });
-            assert_eq!(lock.read(|value| value.load(Relaxed)), writes.into_inner());
+            assert_eq!(lock.read().load(Relaxed), writes.into_inner());
         });
     }
 }
@@ -41,29 +41,37 @@ fn random_operations_never_overlap_a_write_or_lose_one() {
 fn run_operations(lock: &RwLock<AtomicU64>, writes: &AtomicU64) {
     for _ in 0..OPERATIONS_PER_THREAD {
         match fastrand::u8(0..8) {
-            0 => expect_panic(|| lock.read(|_| resume_unwind(Box::new(())))),
-            1 => expect_panic(|| lock.write(|_| resume_unwind(Box::new(())))),
+            0 => panic_while_holding(lock.read()),
+            1 => panic_while_holding(lock.write()),
             2 | 3 => {
-                lock.write(|value| {
-                    let before = value.load(Relaxed);
-                    maybe_yield();
-                    value.store(before + 1, Relaxed);
-                });
-                writes.fetch_add(1, Relaxed);
-            }
-            _ => lock.read(|value| {
+                let value = lock.write();
                 let before = value.load(Relaxed);
                 maybe_yield();
-                assert_eq!(value.load(Relaxed), before, "a write overlapped a read");
-            }),
+                value.store(before + 1, Relaxed);
+                writes.fetch_add(1, Relaxed);
+            }
+            4 => {
+                if let Some(value) = lock.try_read() {
+                    read_twice(&value);
+                }
+            }
+            _ => read_twice(&lock.read()),
         }
     }
 }
 
-/// Runs a call that panics with `resume_unwind`, which does not print a message.
-fn expect_panic(call: impl FnOnce()) {
-    let outcome = catch_unwind(AssertUnwindSafe(call));
-    assert!(outcome.is_err());
+fn read_twice(value: &AtomicU64) {
+    let before = value.load(Relaxed);
+    maybe_yield();
+    assert_eq!(value.load(Relaxed), before, "a write overlapped a read");
+}
+
+/// Panics with `resume_unwind`, which does not print a message.
+fn panic_while_holding<G>(guard: G) {
+    let _ = catch_unwind(AssertUnwindSafe(|| {
+        let _guard = guard;
+        resume_unwind(Box::new(()));
+    }));
 }
 
 fn maybe_yield() {

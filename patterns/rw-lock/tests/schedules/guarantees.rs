@@ -6,6 +6,7 @@
 //!
 //! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Arc, Barrier};
 use std::thread::{self, JoinHandle};
 
@@ -18,12 +19,12 @@ type Lock = Arc<RwLock<String>>;
 
 fn spawn_writer(lock: &Lock, letter: char) -> JoinHandle<()> {
     let lock = Arc::clone(lock);
-    thread::spawn(move || lock.write(|letters| letters.push(letter)))
+    thread::spawn(move || lock.write().push(letter))
 }
 
 fn spawn_reader(lock: &Lock) -> JoinHandle<String> {
     let lock = Arc::clone(lock);
-    thread::spawn(move || lock.read(String::clone))
+    thread::spawn(move || lock.read().clone())
 }
 
 /// Starts a thread and lets it run until it is waiting for the lock.
@@ -43,19 +44,20 @@ fn a_write_overlaps_neither_a_read_nor_another_write() {
         let lock = Arc::new(RwLock::new(String::new()));
         let writer = spawn_writer(&lock, 'a');
 
-        lock.read(|letters| {
-            let before = letters.clone();
-            thread::yield_now();
-            assert_eq!(*letters, before);
-        });
-        lock.write(|letters| {
-            let before = letters.clone();
-            thread::yield_now();
-            *letters = before + "b";
-        });
+        let letters = lock.read();
+        let before = letters.clone();
+        thread::yield_now();
+        assert_eq!(*letters, before);
+        drop(letters);
+
+        let mut letters = lock.write();
+        let before = letters.clone();
+        thread::yield_now();
+        *letters = before + "b";
+        drop(letters);
 
         writer.join().unwrap();
-        assert_eq!(lock.read(String::len), 2);
+        assert_eq!(lock.read().len(), 2);
     });
     assert!(schedules > 20);
 }
@@ -66,8 +68,10 @@ fn a_write_overlaps_neither_a_read_nor_another_write() {
 fn a_writer_starts_once_the_last_reader_is_done() {
     let schedules = holds(2, || {
         let lock = Arc::new(RwLock::new(String::new()));
+        let guard = calm(|| lock.read());
         let reader = spawn_reader(&lock);
-        let writer = lock.read(|_| spawn_writer(&lock, 'a'));
+        let writer = spawn_writer(&lock, 'a');
+        drop(guard);
 
         writer.join().unwrap();
         reader.join().unwrap();
@@ -83,10 +87,16 @@ fn all_readers_that_waited_for_a_write_then_read_together() {
         let spawn = || {
             let lock = Arc::clone(&lock);
             let both_reading = Arc::clone(&both_reading);
-            thread::spawn(move || _ = lock.read(|_| both_reading.wait()))
+            thread::spawn(move || {
+                let _guard = lock.read();
+                both_reading.wait();
+            })
         };
 
-        let readers = lock.write(|_| [enqueue(spawn), enqueue(spawn)]);
+        let guard = lock.write();
+        let readers = [enqueue(spawn), enqueue(spawn)];
+        drop(guard);
+
         for reader in readers {
             reader.join().unwrap();
         }
@@ -100,12 +110,11 @@ fn a_waiting_reader_runs_after_an_earlier_writer_and_before_a_later_one() {
         let lock = Arc::new(RwLock::new(String::new()));
 
         // The main thread holds the lock while the three others join the queue.
-        let (earlier, reader, later) = lock.read(|_| {
-            let earlier = enqueue(|| spawn_writer(&lock, 'a'));
-            let reader = enqueue(|| spawn_reader(&lock));
-            let later = enqueue(|| spawn_writer(&lock, 'b'));
-            (earlier, reader, later)
-        });
+        let guard = lock.read();
+        let earlier = enqueue(|| spawn_writer(&lock, 'a'));
+        let reader = enqueue(|| spawn_reader(&lock));
+        let later = enqueue(|| spawn_writer(&lock, 'b'));
+        drop(guard);
 
         assert_eq!(reader.join().unwrap(), "a");
         earlier.join().unwrap();
@@ -118,16 +127,14 @@ fn a_waiting_reader_runs_after_an_earlier_writer_and_before_a_later_one() {
 fn writers_run_in_order_of_arrival() {
     let schedules = holds(2, || {
         let lock = Arc::new(RwLock::new(String::new()));
-        let waiting = lock.read(|_| {
-            let first = enqueue(|| spawn_writer(&lock, 'a'));
-            let second = enqueue(|| spawn_writer(&lock, 'b'));
-            [first, second]
-        });
+        let guard = lock.read();
+        let first = enqueue(|| spawn_writer(&lock, 'a'));
+        let second = enqueue(|| spawn_writer(&lock, 'b'));
+        drop(guard);
 
-        lock.write(|letters| assert_eq!(letters, "ab"));
-        for writer in waiting {
-            writer.join().unwrap();
-        }
+        assert_eq!(*lock.write(), "ab");
+        first.join().unwrap();
+        second.join().unwrap();
     });
     assert!(schedules > 20);
 }
@@ -136,20 +143,92 @@ fn writers_run_in_order_of_arrival() {
 fn a_writer_that_writes_again_at_once_does_not_overtake_the_waiters() {
     let schedules = holds(2, || {
         let lock = Arc::new(RwLock::new(String::new()));
-        let (reader, writer) = lock.write(|_| {
-            let reader = enqueue(|| spawn_reader(&lock));
-            let writer = enqueue(|| spawn_writer(&lock, 'a'));
-            (reader, writer)
-        });
-        lock.write(|letters| {
-            assert_eq!(letters, "a", "the waiting writer was overtaken");
-            letters.push('b');
-        });
+        let guard = lock.write();
+        let reader = enqueue(|| spawn_reader(&lock));
+        let writer = enqueue(|| spawn_writer(&lock, 'a'));
+        drop(guard);
+
+        let mut letters = lock.write();
+        assert_eq!(*letters, "a", "the waiting writer was overtaken");
+        letters.push('b');
+        drop(letters);
 
         assert_eq!(reader.join().unwrap(), "", "the waiting reader was overtaken");
         writer.join().unwrap();
     });
     assert!(schedules > 20);
+}
+
+#[test]
+fn a_writer_keeps_its_place_while_the_readers_leave_one_by_one() {
+    let schedules = holds(2, || {
+        let lock = Arc::new(RwLock::new(String::new()));
+        let guards = calm(|| [lock.read(), lock.read()]);
+        let writer = enqueue(|| spawn_writer(&lock, 'a'));
+        let reader = enqueue(|| spawn_reader(&lock));
+
+        for guard in guards {
+            until_others_wait();
+            assert_eq!(*guard, "", "the writer did not wait for the last reader");
+        }
+
+        assert_eq!(reader.join().unwrap(), "a", "the writer was overtaken");
+        writer.join().unwrap();
+    });
+    assert!(schedules > 20);
+}
+
+#[test]
+fn the_waiters_keep_their_order_after_a_writer_panics() {
+    let schedules = holds(2, || {
+        let lock = Arc::new(RwLock::new(String::new()));
+        let guard = lock.write();
+        let reader = enqueue(|| spawn_reader(&lock));
+        let first = enqueue(|| spawn_writer(&lock, 'a'));
+        let second = enqueue(|| spawn_writer(&lock, 'b'));
+
+        let _ = catch_unwind(AssertUnwindSafe(|| {
+            let _guard = guard;
+            resume_unwind(Box::new(()));
+        }));
+
+        assert_eq!(reader.join().unwrap(), "");
+        first.join().unwrap();
+        second.join().unwrap();
+        assert_eq!(calm(|| lock.read().clone()), "ab");
+    });
+    assert!(schedules > 20);
+}
+
+#[test]
+fn a_successful_try_read_keeps_writers_out() {
+    let schedules = holds(2, || {
+        let lock = Arc::new(RwLock::new(String::new()));
+        let writer = spawn_writer(&lock, 'a');
+
+        if let Some(letters) = lock.try_read() {
+            let before = letters.clone();
+            until_others_wait();
+            assert_eq!(*letters, before);
+        }
+        writer.join().unwrap();
+    });
+    assert!(schedules > 5);
+}
+
+#[test]
+fn try_read_does_not_overtake_a_waiting_writer() {
+    holds(2, || {
+        let lock = Arc::new(RwLock::new(String::new()));
+        let guard = lock.read();
+        let writer = enqueue(|| spawn_writer(&lock, 'a'));
+        assert!(lock.try_read().is_none());
+
+        // The writer may not have woken up yet, but it is still first.
+        drop(guard);
+        assert!(lock.try_read().is_none_or(|letters| *letters == "a"));
+        writer.join().unwrap();
+    });
 }
 
 /// A variant whose value belongs to another thread has to wait for that thread.

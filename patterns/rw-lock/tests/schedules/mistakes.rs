@@ -105,13 +105,14 @@ fn a_nested_read_deadlocks() {
         let shared = Arc::clone(&lock);
         let writer = thread::spawn(move || {
             note!("wants to write");
-            shared.write(|value| *value += 1);
+            *shared.write() += 1;
         });
 
-        lock.read(|_| {
-            note!("is reading and wants to read again");
-            lock.read(|_| ());
-        });
+        let outer = lock.read();
+        note!("is reading and wants to read again");
+        let inner = lock.read();
+        drop(inner);
+        drop(outer);
         writer.join().unwrap();
     });
     schedule.matches("tests/schedules/a_nested_read_deadlocks.txt");
@@ -193,7 +194,7 @@ fn always_preferring_writers_starves_readers() {
 
 /// Two buyers check the stock under the read lock and then update it under the write lock.
 ///
-/// Both see the last item, and both take it. Check again inside the write.
+/// Both see the last item, and both take it. Check again under the write lock.
 #[test]
 fn check_then_act_is_a_race() {
     let schedule = fails(|| {
@@ -203,10 +204,10 @@ fn check_then_act_is_a_race() {
         for _ in 0..2 {
             let stock = Arc::clone(&stock);
             buyers.push(thread::spawn(move || {
-                let in_stock = stock.read(|items| *items > 0);
+                let in_stock = *stock.read() > 0;
                 if in_stock {
                     note!("sees one item in stock");
-                    stock.write(|items| *items -= 1);
+                    *stock.write() -= 1;
                 }
             }));
         }
@@ -214,7 +215,7 @@ fn check_then_act_is_a_race() {
         for buyer in buyers {
             buyer.join().unwrap();
         }
-        let items = stock.read(|items| *items);
+        let items = *stock.read();
         assert!(items == 0, "the stock is {items}");
     });
     schedule.matches("tests/schedules/check_then_act_is_a_race.txt");
