@@ -69,14 +69,14 @@ fn pipeline() {
     with_paused_clock(|| {
         add_lanes(["read", "shrink", "upload"]);
         let limits = pipeline::Limits { workers: 1, capacity: 1 };
-        let photos = pipeline::stage((0..8).map(Ok::<u64, ()>), limits, |number| {
+        let photos = pipeline::map(0..8_u64, limits, |number| {
             work("read", 60);
-            Ok(number)
+            number
         });
-        let thumbnails = pipeline::stage(photos, limits, |number| {
+        let thumbnails = pipeline::map(photos, limits, |number| {
             let uneven_millis = 90 + number * 37 % 50;
             work("shrink", uneven_millis);
-            Ok(number)
+            number
         });
 
         for _ in thumbnails {
@@ -119,9 +119,11 @@ fn rw_lock() {
                         work(caller.name, caller.holds_for);
                     };
                     if caller.name == "writer" {
-                        lock.write(|()| hold());
+                        let _guard = lock.write();
+                        hold();
                     } else {
-                        lock.read(|()| hold());
+                        let _guard = lock.read();
+                        hold();
                     }
                     thread::sleep(ms(180));
                 }
