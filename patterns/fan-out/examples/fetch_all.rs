@@ -47,7 +47,7 @@ async fn fetch_all(client: &Client, urls: &[Url]) -> usize {
         let started = now();
         println!("{started:.1} s  {url} starts");
         let result = fetch(client, url).await;
-        println!("{:.1} s  {url} finishes", now());
+        println!("{:.1} s  {url} {}", now(), if result.is_ok() { "finishes" } else { "fails" });
         work.update(|seconds| seconds + now() - started);
         result
     })

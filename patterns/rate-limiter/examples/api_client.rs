@@ -26,16 +26,18 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let app = Router::new().route("/", get(respond));
     tokio::spawn(async { axum::serve(listener, app).await });
 
-    let start = Instant::now();
+    println!("The server rejects more than {SERVER_LIMIT} requests per second.");
+    println!("Each request first waits for a token, 40 per second:");
     // The default burst of 1 spaces the requests evenly.
     let limiter = RateLimiter::new(Rate::per_second(40));
-    let rejected = send_requests(&url, Some(limiter)).await?;
-    println!("40 per second: {rejected} of {REQUESTS} rejected, in {:.1?}", start.elapsed());
-    assert_eq!(rejected, 0);
+    let with = send_requests(&url, Some(limiter)).await?;
 
-    let rejected = send_requests(&url, None).await?;
-    println!("without a limit: {rejected} of {REQUESTS} rejected");
-    assert!(rejected >= REQUESTS - SERVER_LIMIT);
+    println!("Then the client sends without waiting:");
+    let without = send_requests(&url, None).await?;
+
+    println!("Of {REQUESTS}, {with} were rejected with waiting, and {without} without.");
+    assert_eq!(with, 0);
+    assert!(without >= REQUESTS - SERVER_LIMIT);
     Ok(())
 }
 
@@ -43,11 +45,15 @@ async fn main() -> Result<(), Box<dyn Error>> {
 async fn send_requests(url: &str, limiter: Option<RateLimiter>) -> reqwest::Result<usize> {
     let client = Client::builder().no_proxy().build()?;
     let mut requests = JoinSet::new();
-    for _ in 0..REQUESTS {
+    let start = Instant::now();
+    for number in 1..=REQUESTS {
         if let Some(limiter) = &limiter {
             limiter.acquire().await;
         }
         requests.spawn(client.get(url).send());
+        if number % 20 == 0 {
+            println!("  {:.1} s  request {number} starts", start.elapsed().as_secs_f64());
+        }
     }
 
     let mut rejected = 0;

@@ -26,7 +26,7 @@ fn main() {
         let config = config.read();
         let readers = READERS.fetch_add(1, SeqCst) + 1;
         PEAK.fetch_max(readers, SeqCst);
-        log(&format!("request {request} gets it and reads version {}", config.version));
+        log(&format!("request {request} gets a read lock and sees version {}", config.version));
         sleep(600);
         log(&format!("request {request} releases its read lock"));
         READERS.fetch_sub(1, SeqCst);
@@ -36,7 +36,7 @@ fn main() {
         log("the reload asks for the write lock");
         let mut config = config.write();
         config.version += 1;
-        log(&format!("the reload gets it and writes version {}", config.version));
+        log(&format!("the reload gets the write lock and stores version {}", config.version));
         sleep(200);
         log("the reload releases the write lock");
         READERS.load(SeqCst)
