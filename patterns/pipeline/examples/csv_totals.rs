@@ -3,7 +3,6 @@
 //! Run `cargo run -p pipeline --example csv_totals [FILE]`. The file has the columns region, item
 //! and cents. Without a file, the example runs on a sample in slow motion, and prints each step.
 
-use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{Cursor, Read};
@@ -68,7 +67,7 @@ fn print_totals(
         }
     }
     for (region, cents) in totals {
-        println!("{region}: {}.{:02}", cents / 100, cents % 100);
+        println!("sales in the region {region}: {}.{:02}", cents / 100, cents % 100);
     }
     Ok(())
 }
@@ -83,15 +82,11 @@ fn parse(record: &StringRecord) -> csv::Result<Sale> {
     Ok(Sale { region, cents })
 }
 
-/// Makes a step take longer, and prints it together with the time for which its thread was idle.
+/// Makes a step take longer, and prints when it starts and ends.
 fn slow_motion(step: &str, batch: usize, milliseconds: u32) {
-    thread_local!(static IDLE_SINCE: Cell<f64> = const { Cell::new(0.0) });
-
     let start = START.elapsed().as_secs_f64();
     let end = start + f64::from(milliseconds) / 1000.0;
-    let idle = start - IDLE_SINCE.replace(end);
-    let waited = if idle > 0.05 { format!(" (waited {idle:.1} s)") } else { String::new() };
-    println!("{start:.1}-{end:.1} s  {step} batch {batch}{waited}");
+    println!("{start:.1}-{end:.1} s  {step} batch {batch}");
 
     WORK_MILLISECONDS.fetch_add(milliseconds, SeqCst);
     #[expect(clippy::disallowed_methods, reason = "simulates a much larger batch")]

@@ -8,6 +8,7 @@
 //! waits for anything but the next request, so it can always answer `try_read`.
 
 use std::collections::VecDeque;
+use std::fmt;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, Sender, SyncSender, sync_channel};
@@ -39,7 +40,6 @@ pub struct RwLock<T> {
 }
 
 /// Shared access to the value, which ends when this guard is dropped.
-#[derive(Debug)]
 #[must_use = "the lock is released as soon as this guard is dropped"]
 pub struct ReadGuard<'a, T> {
     lock: &'a RwLock<T>,
@@ -47,7 +47,6 @@ pub struct ReadGuard<'a, T> {
 }
 
 /// Exclusive access to the value, which ends when this guard is dropped.
-#[derive(Debug)]
 #[must_use = "the lock is released as soon as this guard is dropped"]
 pub struct WriteGuard<'a, T> {
     lock: &'a RwLock<T>,
@@ -199,5 +198,17 @@ impl<T> Deref for WriteGuard<'_, T> {
 impl<T> DerefMut for WriteGuard<'_, T> {
     fn deref_mut(&mut self) -> &mut T {
         self.value.as_mut().and_then(Arc::get_mut).expect("a writer has the only `Arc`")
+    }
+}
+
+impl<T: fmt::Debug> fmt::Debug for ReadGuard<'_, T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        T::fmt(self, f)
+    }
+}
+
+impl<T: fmt::Debug> fmt::Debug for WriteGuard<'_, T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        T::fmt(self, f)
     }
 }

@@ -35,11 +35,15 @@ pub(crate) fn for_github(page_folder: &Path, page: &str) -> anyhow::Result<Strin
     Ok(text)
 }
 
-/// Returns where GitHub shows an item of `file`, relative to the folder of that file.
+/// Returns where GitHub shows the first item of that name, relative to the folder of its `file`.
+///
+/// A test's trace is stored in the same folder.
 fn place(file: &str, code: &str, item: &str) -> Option<String> {
     let index = code.lines().position(|line| declared(line) == Some(item))?;
-    let mut body = code.lines().skip(index).take_while(|line| *line != "}");
-    Some(match body.find_map(trace::named_in) {
+    let mut body = code.lines().skip(index).take_while(|line| *line != "}").peekable();
+    // The end of any other item is not that easy to find.
+    let is_free_function = body.peek()?.starts_with("fn ");
+    Some(match body.find_map(trace::named_in).filter(|_| is_free_function) {
         Some(trace) => trace.rsplit('/').next()?.to_owned(),
         None => format!("{file}#L{}", index + 1),
     })
