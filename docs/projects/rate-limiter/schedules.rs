@@ -13,3 +13,7 @@ mod bucket;
 mod guarantees;
 #[path = "../../../patterns/rate-limiter/src/rate.rs"]
 mod rate;
+
+fn pause(limiter: &variant::RateLimiter, duration: std::time::Duration) {
+    limiter.pause(duration);
+}

@@ -167,11 +167,11 @@ async fn no_more_messages_are_kept_than_the_capacity() {
 async fn no_messages_are_kept_without_subscribers() {
     let hub = Hub::new(10);
     let message = Arc::new(());
-    let subscriber = hub.subscribe().await;
+    let subscribers = [hub.subscribe().await, hub.subscribe().await, hub.subscribe().await];
     hub.publish(Arc::clone(&message)).await;
     settle().await;
 
-    drop(subscriber);
+    drop(subscribers);
     hub.publish(Arc::clone(&message)).await;
     settle().await;
     assert_eq!(Arc::strong_count(&message), 1);

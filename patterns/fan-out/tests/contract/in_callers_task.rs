@@ -111,6 +111,16 @@ async fn items_that_finish_after_a_stop_keep_their_order() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_stop_that_is_added_midway_keeps_all_items_and_their_order() {
+    let mut results = FanOut::new([1, 5, 4, 2], 3, sleep_seconds);
+    finish(results.next()).await;
+    results.push(3);
+
+    let results = results.until(sleep_seconds(30));
+    assert_eq!(finish(results.in_order()).await, [5, 4, 3, 2]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_stop_ends_the_wait_for_an_idle_input_stream() {
     // The second item outlasts the stop, whose future panics if it is polled again.
     let input = stream::iter([1, 9]).chain(stream::pending());

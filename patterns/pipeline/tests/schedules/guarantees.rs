@@ -104,6 +104,26 @@ fn the_earliest_error_is_delivered_in_whatever_order_the_items_finish() {
 }
 
 #[test]
+fn an_item_that_finishes_after_an_error_was_delivered_has_no_result() {
+    for late in [Ok(1), Err(1)] {
+        holds(0, move || {
+            let (releases, input): (Vec<_>, Vec<_>) = (0..2).map(|_| sync_channel(1)).unzip();
+            let input = input.into_iter().map(Ok);
+            let limits = Limits { workers: 2, capacity: 2 };
+            let mut results = calm(|| stage(input, limits, |result| result.recv().unwrap()));
+            until_others_wait();
+
+            // Both items are running, and each waits to be told its result.
+            releases[0].send(Number::Err(0)).unwrap();
+            assert_eq!(results.next(), Some(Err(0)));
+            releases[1].send(late).unwrap();
+            until_others_wait();
+            assert_eq!(results.next(), None);
+        });
+    }
+}
+
+#[test]
 fn an_error_is_delivered_while_the_input_is_blocked() {
     let schedules = holds(1, || {
         let (_requests, blocked) = sync_channel(1);
@@ -160,6 +180,25 @@ fn dropping_the_stage_stops_threads_that_wait_for_capacity() {
         });
         assert!(schedules > 10, "{schedules}");
     }
+}
+
+#[test]
+fn dropping_the_stage_drops_the_results_on_both_sides_of_a_running_item() {
+    holds(0, || {
+        let (releases, input): (Vec<_>, Vec<_>) = (0..3).map(|_| sync_channel(1)).unzip();
+        let (_requests, blocked) = sync_channel(1);
+        let input = input.into_iter().map(Ok).chain(blocked);
+        let result = Arc::new(());
+        releases[0].send(Arc::clone(&result)).unwrap();
+        releases[2].send(Arc::clone(&result)).unwrap();
+        let limits = Limits { workers: 2, capacity: 4 };
+        let results = calm(|| stage(input, limits, |result| result.recv()));
+
+        // Item 1 still waits to be told its result, and the input is blocked.
+        until_others_wait();
+        drop(results);
+        assert_eq!(Arc::strong_count(&result), 1);
+    });
 }
 
 #[test]

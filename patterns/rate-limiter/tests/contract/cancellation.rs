@@ -76,6 +76,20 @@ async fn a_cancellation_can_serve_several_waiters() {
     assert_eq!(second.await.unwrap() - start, SECOND * 2);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_waiter_that_was_cancelled_behind_another_takes_no_tokens_when_its_turn_comes() {
+    let limiter = RateLimiter::new(Rate::per_second(1).with_burst(5));
+    acquire(&limiter, 5).await;
+    let first = spawn_waiter(&limiter, 5).await;
+    let second = spawn_waiter(&limiter, 1).await;
+
+    sleep(SECOND * 2).await;
+    cancel(second).await;
+    cancel(first).await;
+
+    assert_eq!(available_tokens(&limiter).await, 2);
+}
+
 /// Cancels a call that waits for `count` tokens, while another caller waits behind it.
 ///
 /// The bucket is emptied first and earns one token per second, so times and tokens are easy to

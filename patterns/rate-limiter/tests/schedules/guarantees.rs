@@ -4,15 +4,18 @@
 //! if one panics or deadlocks. It returns the number of schedules, which each test checks to be
 //! sure that it explored something.
 //!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
+//! `main.rs` compiles this file once per variant. It provides that variant as `super::variant`, and
+//! a wrapper for `pause`, which is async in only one variant.
 
 use std::pin::pin;
 use std::task::{Context, Waker};
+use std::thread;
 use std::time::Duration;
 
 use interleave::{block_on, holds};
 use tokio::time::Instant;
 
+use super::pause;
 use super::variant::{Rate, RateLimiter};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -42,6 +45,22 @@ fn a_thread_sleeps_while_it_waits_for_its_token() {
         limiter.acquire_blocking();
         limiter.acquire_blocking();
         assert_eq!(start.elapsed(), SECOND);
+    });
+}
+
+#[test]
+fn a_pause_holds_back_a_thread_that_is_already_waiting() {
+    holds(0, || {
+        let limiter = RateLimiter::new(Rate::per_second(1));
+        let start = Instant::now();
+        limiter.acquire_blocking();
+        let shared = limiter.clone();
+        let waiter = thread::spawn(move || shared.acquire_blocking());
+
+        thread::sleep(SECOND / 2);
+        pause(&limiter, SECOND * 10);
+        waiter.join().unwrap();
+        assert_eq!(start.elapsed(), SECOND * 11, "the pause, and the time to earn a token");
     });
 }
 

@@ -26,12 +26,20 @@ mod rate;
 mod channel_variant {
     use crate::channel as variant;
     mod guarantees;
+
+    fn pause(limiter: &variant::RateLimiter, duration: std::time::Duration) {
+        interleave::block_on(limiter.pause(duration));
+    }
 }
 
 #[path = "."]
 mod lock_variant {
     use crate::lock as variant;
     mod guarantees;
+
+    fn pause(limiter: &variant::RateLimiter, duration: std::time::Duration) {
+        limiter.pause(duration);
+    }
 }
 
 mod try_acquire;

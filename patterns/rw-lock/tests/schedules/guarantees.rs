@@ -17,12 +17,12 @@ use super::variant::RwLock;
 /// Each writer appends one letter, so the value records the order of the writes.
 type Lock = Arc<RwLock<String>>;
 
-fn spawn_writer(lock: &Lock, letter: char) -> JoinHandle<()> {
+pub(crate) fn spawn_writer(lock: &Lock, letter: char) -> JoinHandle<()> {
     let lock = Arc::clone(lock);
     thread::spawn(move || lock.write().push(letter))
 }
 
-fn spawn_reader(lock: &Lock) -> JoinHandle<String> {
+pub(crate) fn spawn_reader(lock: &Lock) -> JoinHandle<String> {
     let lock = Arc::clone(lock);
     thread::spawn(move || lock.read().clone())
 }
@@ -30,7 +30,7 @@ fn spawn_reader(lock: &Lock) -> JoinHandle<String> {
 /// Starts a thread and lets it run until it is waiting for the lock.
 ///
 /// `calm` turns off preemptions for this set-up, so threads join the queue in a known order.
-fn enqueue<T>(spawn: impl FnOnce() -> JoinHandle<T>) -> JoinHandle<T> {
+pub(crate) fn enqueue<T>(spawn: impl FnOnce() -> JoinHandle<T>) -> JoinHandle<T> {
     calm(|| {
         let thread = spawn();
         until_others_wait();
@@ -225,6 +225,19 @@ fn try_read_does_not_overtake_a_waiting_writer() {
         assert!(lock.try_read().is_none());
 
         // The writer may not have woken up yet, but it is still first.
+        drop(guard);
+        assert!(lock.try_read().is_none_or(|letters| *letters == "a"));
+        writer.join().unwrap();
+    });
+}
+
+#[test]
+fn try_read_does_not_slip_in_between_two_writers() {
+    holds(2, || {
+        let lock = Arc::new(RwLock::new(String::new()));
+        let guard = lock.write();
+        let writer = enqueue(|| spawn_writer(&lock, 'a'));
+
         drop(guard);
         assert!(lock.try_read().is_none_or(|letters| *letters == "a"));
         writer.join().unwrap();

@@ -6,6 +6,7 @@
 //!
 //! `main.rs` compiles this file once per variant and provides that variant as `super::variant`.
 
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::mpsc::sync_channel;
@@ -215,4 +216,34 @@ fn a_follow_up_job_runs_even_if_its_parent_drops_the_pool() {
         assert_eq!(receiver.recv(), Ok(7));
     });
     assert!(schedules > 10, "{schedules}");
+}
+
+#[test]
+fn a_job_of_another_pool_that_drops_the_pool_waits_for_its_jobs() {
+    waits_for_the_jobs(|pool| {
+        let other = Pool::new(Limits { workers: 1, capacity: 1 }).unwrap();
+        other.submit(move || drop(pool)).join().unwrap();
+    });
+}
+
+#[test]
+fn a_panic_that_drops_the_pool_waits_for_its_jobs() {
+    waits_for_the_jobs(|pool| {
+        let _ = catch_unwind(AssertUnwindSafe(|| {
+            let _pool = pool;
+            resume_unwind(Box::new(()));
+        }));
+    });
+}
+
+fn waits_for_the_jobs(drop_pool: fn(Pool)) {
+    let schedules = holds(1, move || {
+        let pool = Pool::new(Limits { workers: 1, capacity: 1 }).unwrap();
+        let runs = Arc::new(AtomicUsize::new(0));
+        pool.submit(counting_job(&runs));
+
+        drop_pool(pool);
+        assert_eq!(runs.load(SeqCst), 1);
+    });
+    assert!(schedules > 1, "{schedules}");
 }
