@@ -84,7 +84,7 @@ impl<T> RwLock<T> {
         }
     }
 
-    /// Acquires shared access, blocking while a writer is active or waiting.
+    /// Acquires shared access. If a writer is active or waiting, this blocks until one has finished.
     pub fn read(&self) -> ReadGuard<'_, T> {
         let mut state = self.state.lock();
 
