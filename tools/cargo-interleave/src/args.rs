@@ -2,7 +2,7 @@
 //!
 //! It mixes this program's own options with those of `cargo test` and of the test binaries. Only the
 //! first are interpreted here. The others are kept as they were typed, so that they can be passed on
-//! and repeated in the `replay` and `confirm` commands that a failing test prints.
+//! and repeated in the `replay` command that a failing test prints.
 //!
 //! clap cannot collect unknown options while it keeps looking for known ones, as
 //! `test --lib --budget 5` requires. Declaring all of cargo's options instead would reject each one
@@ -17,12 +17,9 @@ Runs your tests under many thread schedules, and shows the schedule that breaks 
 
 Usage: cargo interleave test [OPTIONS] [FILTER] [-- TEST_OPTIONS]
        cargo interleave replay TEST SCHEDULE [OPTIONS]
-       cargo interleave confirm TEST [FILE:LINE[:COLUMN]]... [OPTIONS]
 
   test      Explores each test for the budget, 0.2 s of CPU time by default
   replay    Runs one schedule again and shows the test's output, for dbg! or a debugger
-  confirm   Repeats the test on real threads, with short sleeps at the given lines.
-            An argument such as read=3/12 cuts reads of 12 bytes from a socket to 3
 
   --budget SECONDS      The CPU time for each test
   --max-delay SECONDS   How long a thread may be held up, so that sleeps and timeouts
@@ -30,7 +27,7 @@ Usage: cargo interleave test [OPTIONS] [FILTER] [-- TEST_OPTIONS]
   --multi-thread        Gives two workers to tests on tokio's current_thread runtime
 
 The other OPTIONS, FILTER and TEST_OPTIONS are those of `cargo test`. A failing test prints
-its `replay` and `confirm` commands.
+its `replay` command.
 
 Not covered: memory orderings weaker than SeqCst, and doctests.";
 
@@ -71,7 +68,6 @@ struct CargoOption {
 pub(crate) enum Mode {
     Test,
     Replay { test: String, schedule: String },
-    Confirm { test: String, pauses: Vec<String> },
 }
 
 impl Mode {
@@ -79,7 +75,7 @@ impl Mode {
     pub(crate) fn only_test(&self) -> Option<&str> {
         match self {
             Self::Test => None,
-            Self::Replay { test, .. } | Self::Confirm { test, .. } => Some(test),
+            Self::Replay { test, .. } => Some(test),
         }
     }
 }
@@ -139,13 +135,10 @@ impl Args {
             [mode, test, schedule] if mode == "replay" => {
                 self.mode = Mode::Replay { test: test.clone(), schedule: schedule.clone() };
             }
-            [mode, test, pauses @ ..] if mode == "confirm" => {
-                self.mode = Mode::Confirm { test: test.clone(), pauses: pauses.to_vec() };
+            [mode, ..] if mode == "replay" => {
+                bail!("`replay` takes the arguments that a failing test has printed\n\n{USAGE}");
             }
-            [mode, ..] if mode == "replay" || mode == "confirm" => {
-                bail!("`{mode}` takes the arguments that a failing test has printed\n\n{USAGE}");
-            }
-            _ => bail!("expected `test`, `replay` or `confirm`\n\n{USAGE}"),
+            _ => bail!("expected `test` or `replay`\n\n{USAGE}"),
         }
         Ok(())
     }

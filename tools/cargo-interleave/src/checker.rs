@@ -19,7 +19,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 
 use crate::args::Args;
-use crate::{Workspace, output, tool, use_as_rustc_wrapper, use_as_test_runner};
+use crate::{output, tool, use_as_rustc_wrapper, use_as_test_runner};
 
 /// The variable that tells the wrapper where the checker is.
 pub(crate) const DIRECTORY: &str = "INTERLEAVE_CHECKER";
@@ -96,17 +96,17 @@ impl Checker {
     /// that would happen to every test.
     fn probe(&self, target: &str) -> Result<()> {
         let root = self.directory.join("probe");
-        let workspace = Workspace { scratch: root.join("target"), root };
+        let scratch = root.join("target");
         // An earlier build may have had other settings.
-        if workspace.scratch.exists() {
-            fs::remove_dir_all(&workspace.scratch)?;
+        if scratch.exists() {
+            fs::remove_dir_all(&scratch)?;
         }
 
         let program = env::current_exe()?;
         let mut cargo = tool("CARGO", "cargo");
-        cargo.args(["test", "--quiet", "--manifest-path"]).arg(workspace.root.join("Cargo.toml"));
-        use_as_test_runner(&mut cargo, &program, &workspace, target, &["test".to_owned()]);
-        use_as_rustc_wrapper(&mut cargo, &program, &workspace, target);
+        cargo.args(["test", "--quiet", "--manifest-path"]).arg(root.join("Cargo.toml"));
+        use_as_test_runner(&mut cargo, &program, &scratch, target, &["test".to_owned()]);
+        use_as_rustc_wrapper(&mut cargo, &program, &scratch, target);
         self.export(&mut cargo);
 
         let printed = output(&mut cargo).context("a trivial test fails")?;
@@ -203,7 +203,7 @@ fn is_library(file: &Path) -> bool {
 }
 
 /// Writes a file, but keeps its modification time if it already has this text.
-pub(crate) fn write_if_changed(file: &Path, text: &str) -> Result<()> {
+fn write_if_changed(file: &Path, text: &str) -> Result<()> {
     if fs::read_to_string(file).is_ok_and(|stored| stored == text) {
         return Ok(());
     }

@@ -17,7 +17,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use crate::args::{Args, MAX_DELAY, Mode, quote};
 use crate::report::{Report, Summary, plural};
 use crate::tokio::MULTI_THREAD;
-use crate::{ARGS, FAILED, STATUS, confirm, miri, status_byte, watchdog, wrapper};
+use crate::{ARGS, FAILED, STATUS, status_byte, watchdog, wrapper};
 
 /// Longer test names do not move the column of results further to the right.
 const MAX_NAME_WIDTH: usize = 56;
@@ -57,14 +57,10 @@ pub(crate) fn run(words: &[String]) -> Result<ExitCode> {
             Some(name) => record_status(replay(&binary, name, schedule)?),
             None => Ok(ExitCode::SUCCESS),
         },
-        (Mode::Confirm { test, .. }, _) => match binary.find(test)? {
-            Some(name) => record_status(confirm::repeat(binary.command(name))?),
-            None => Ok(ExitCode::SUCCESS),
-        },
     }
 }
 
-/// Appends the exit status of `replay` or `confirm` to the [`STATUS`] file, which the parent
+/// Appends the exit status of `replay` to the [`STATUS`] file, which the parent
 /// `cargo interleave` process reads. Returns success, so that cargo prints no error of its own.
 fn record_status(status: u8) -> Result<ExitCode> {
     let mut file = File::options().create(true).append(true).open(env::var(STATUS)?)?;
@@ -129,28 +125,9 @@ impl Binary {
         command
     }
 
-    /// Explores one test. If it fails only because of an assumption in its own code, this prints a
-    /// note and starts again with that assumption granted.
-    ///
-    /// With `only_short`, a long test is reported as too slow, instead of exploring its beginning.
-    fn explore(&self, name: &str, budget: Duration, only_short: bool) -> Result<Report> {
-        let mut ruled_out = Vec::new();
-        loop {
-            let mut command = self.command(name);
-            command.env("INTERLEAVE_RULED_OUT", ruled_out.join(" "));
-            if only_short {
-                command.env("INTERLEAVE_ONLY_SHORT", "1");
-            }
-            let report = Self::search(command, budget)?;
-            let Report::Assumption { deviation, .. } = &report else { return Ok(report) };
-            println!("{name}  {}", report.verdict().unwrap_or_default());
-            ensure!(!ruled_out.contains(deviation), "`{name}` has reported this note twice");
-            ruled_out.push(deviation.clone());
-        }
-    }
-
-    /// Runs `command`, which explores a test's schedules, and returns what that process reports.
-    fn search(mut command: Command, budget: Duration) -> Result<Report> {
+    /// Explores one test in a process of its own, and returns what that process reports.
+    fn explore(&self, name: &str, budget: Duration) -> Result<Report> {
+        let mut command = self.command(name);
         let run_timeout = budget.saturating_mul(MAX_BUDGETS);
         command.env("INTERLEAVE_BUDGET", budget.as_secs_f64().to_string());
         command.env("INTERLEAVE_RUN_TIMEOUT", run_timeout.as_secs_f64().to_string());
@@ -169,9 +146,6 @@ impl Binary {
 
 /// Runs a test under one schedule, and returns its exit status.
 fn replay(binary: &Binary, name: &str, schedule: &str) -> Result<u8> {
-    if let Some(schedule) = schedule.strip_prefix(miri::SCHEDULE_PREFIX) {
-        return replay(&Binary::new(&miri::binary_path(&binary.path))?, name, schedule);
-    }
     let status = binary.command(name).env("INTERLEAVE_REPLAY", schedule).status()?;
 
     let path = quote(&binary.path.to_string_lossy());
@@ -196,9 +170,8 @@ fn explore_all(binary: &Binary, args: &Args) -> Result<ExitCode> {
     let count = plural(tests.len(), "test");
     println!("exploring {count} of {}, {} s each", binary.crate_name, args.budget.as_secs_f64());
 
-    let explorer = Explorer::new(binary, args)?;
     let mut summary = Summary::new(selected - tests.len());
-    explore_in_parallel(&explorer, &tests, args, &mut summary)?;
+    explore_in_parallel(binary, &tests, args, &mut summary)?;
 
     println!("{}, in {:.1} s\n", summary.describe(), start.elapsed().as_secs_f64());
     if let Some(advice) = summary.advice(args.budget) {
@@ -209,12 +182,12 @@ fn explore_all(binary: &Binary, args: &Args) -> Result<ExitCode> {
 
 /// Lets worker threads explore the tests, while this thread counts and prints their results.
 fn explore_in_parallel(
-    explorer: &Explorer<'_>,
+    binary: &Binary,
     tests: &[String],
     args: &Args,
     summary: &mut Summary,
 ) -> Result<()> {
-    let crate_name = &explorer.full.crate_name;
+    let crate_name = &binary.crate_name;
     let width = tests.iter().map(String::len).max().unwrap_or(0).min(MAX_NAME_WIDTH);
     let queue = &Mutex::new(tests.iter());
     let next_test = || queue.lock().expect("taking a test does not panic").next();
@@ -224,17 +197,16 @@ fn explore_in_parallel(
             let sender = sender.clone();
             scope.spawn(move || {
                 while let Some(name) = next_test() {
-                    _ = sender.send((name, explorer.explore(name)));
+                    _ = sender.send((name, binary.explore(name, args.budget)));
                 }
             });
         }
         drop(sender);
         for (name, result) in results {
-            let Explored { report, is_small } = result?;
+            let report = result?;
             summary.count(&report);
             if let Some(verdict) = report.verdict() {
-                let note = if is_small { ", compiled with cfg(miri)" } else { "" };
-                println!("{name:width$}  {verdict}{note}");
+                println!("{name:width$}  {verdict}");
             }
             if let Some(details) = report.details(&format!("{crate_name}::{name}"), args)? {
                 println!("{details}");
@@ -259,48 +231,4 @@ fn test_threads_option(test_options: &[String]) -> Option<String> {
     let words: Vec<_> = test_options.iter().flat_map(|option| option.split('=')).collect();
     let position = words.iter().position(|word| *word == "--test-threads")?;
     words.get(position + 1).copied().map(str::to_owned)
-}
-
-/// Explores a test in the normal binary first, and in the `cfg(miri)` binary if that is too slow.
-///
-/// Many tests do fewer iterations under `cfg(miri)`. See [`miri`].
-struct Explorer<'a> {
-    budget: Duration,
-    /// The normal binary, in which tests have their full size.
-    full: &'a Binary,
-    /// The `cfg(miri)` binary, which may not exist.
-    small: Binary,
-    /// The selected tests in `small`. Empty if that binary does not exist.
-    small_tests: Vec<String>,
-}
-
-/// The result of exploring one test.
-struct Explored {
-    report: Report,
-    /// Whether the report comes from the `cfg(miri)` binary.
-    is_small: bool,
-}
-
-impl<'a> Explorer<'a> {
-    fn new(full: &'a Binary, args: &Args) -> Result<Self> {
-        let small = Binary::new(&miri::binary_path(&full.path))?;
-        let small_tests =
-            if small.path.exists() { small.tests_to_run(&args.test_options)? } else { Vec::new() };
-        Ok(Self { budget: args.budget, full, small, small_tests })
-    }
-
-    fn explore(&self, name: &str) -> Result<Explored> {
-        let has_small = self.small_tests.iter().any(|test| test == name);
-        // If there is a fallback, give up on the full size unless it is short enough for many runs.
-        let report = self.full.explore(name, self.budget, has_small)?;
-        if !has_small || !matches!(report, Report::TooSlow) {
-            return Ok(Explored { report, is_small: false });
-        }
-
-        let mut report = self.small.explore(name, self.budget, false)?;
-        if let Report::Failed(failure) = &mut report {
-            failure.schedule_prefix = miri::SCHEDULE_PREFIX;
-        }
-        Ok(Explored { report, is_small: true })
-    }
 }

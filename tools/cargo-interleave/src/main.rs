@@ -6,9 +6,7 @@
 
 mod args;
 mod checker;
-mod confirm;
 mod harness;
-mod miri;
 mod mirror;
 mod report;
 mod tokio;
@@ -31,12 +29,9 @@ const RUN_TESTS: &str = "run-tests";
 /// The variable that passes the user's arguments on to the harness, as a JSON array.
 const ARGS: &str = "INTERLEAVE_ARGS";
 
-/// The variable that names the file to which the harness writes the exit status of `replay` or
-/// `confirm`. If the harness exited with that status, cargo would print advice that does not apply.
+/// The variable that names the file to which the harness writes the exit status of `replay`.
+/// If the harness exited with that status, cargo would print advice that does not apply.
 const STATUS: &str = "INTERLEAVE_STATUS";
-
-/// The variable that tells the harness where the workspace is.
-const ROOT: &str = "INTERLEAVE_ROOT";
 
 /// The variable that names the folder for traces and schedules that are too long to print.
 const FAILURES: &str = "INTERLEAVE_FAILURES";
@@ -49,9 +44,6 @@ fn main() -> ExitCode {
     let result = match args.split_first() {
         Some((first, rest)) if first == "interleave" => subcommand(rest),
         Some((first, rest)) if first == RUN_TESTS => harness::run(rest),
-        Some((rustc, rest)) if env::var_os(confirm::MIRROR).is_some() => {
-            confirm::compile(rustc, rest)
-        }
         Some((rustc, rest)) if env::var_os(checker::DIRECTORY).is_some() => {
             wrapper::compile(rustc, rest)
         }
@@ -93,13 +85,13 @@ fn run_cargo_test(words: &[String]) -> Result<ExitCode> {
         "`cargo interleave` needs a target with Linux and glibc, such as \
          x86_64-unknown-linux-gnu, and cannot test {target}"
     );
-    let workspace = Workspace::locate(&args)?;
+    let scratch = scratch_directory(&args)?;
     let program = env::current_exe()?;
-    let status_file = workspace.scratch.join(format!("status-{}", process::id()));
+    let status_file = scratch.join(format!("status-{}", process::id()));
 
     let mut cargo = tool("CARGO", "cargo");
     cargo.arg("test").args(args.cargo_words());
-    use_as_test_runner(&mut cargo, &program, &workspace, &target, words);
+    use_as_test_runner(&mut cargo, &program, &scratch, &target, words);
     cargo.env(STATUS, &status_file);
     if args.multi_thread {
         cargo.env(tokio::MULTI_THREAD, "1");
@@ -111,14 +103,8 @@ fn run_cargo_test(words: &[String]) -> Result<ExitCode> {
         cargo.arg("--tests"); // Doctests are compiled by rustdoc, which has no wrapper.
     }
 
-    // `confirm` must hold this lock until cargo has ended.
-    let _mirror_lock;
-    if let Mode::Confirm { pauses, .. } = &args.mode {
-        _mirror_lock = confirm::prepare(&mut cargo, &workspace, pauses)?;
-    } else {
-        Checker::build(&workspace.scratch, &target, &args)?.export(&mut cargo);
-        use_as_rustc_wrapper(&mut cargo, &program, &workspace, &target);
-    }
+    Checker::build(&scratch, &target, &args)?.export(&mut cargo);
+    use_as_rustc_wrapper(&mut cargo, &program, &scratch, &target);
     if args.mode.only_test().is_some() && !args.has("--quiet") && !args.has("-q") {
         cargo.arg("--quiet");
     }
@@ -131,21 +117,21 @@ fn run_cargo_test(words: &[String]) -> Result<ExitCode> {
 fn use_as_test_runner(
     cargo: &mut Command,
     program: &Path,
-    workspace: &Workspace,
+    scratch: &Path,
     target: &str,
     words: &[String],
 ) {
     cargo.arg(format!("--config=target.{target}.runner={}", json!([program, RUN_TESTS])));
-    cargo.env(ARGS, json!(words).to_string()).env(ROOT, &workspace.root);
-    cargo.env(FAILURES, workspace.scratch.join("failures"));
+    cargo.env(ARGS, json!(words).to_string());
+    cargo.env(FAILURES, scratch.join("failures"));
 }
 
 /// Makes `cargo` compile every crate through `program`, into a target directory of its own.
-fn use_as_rustc_wrapper(cargo: &mut Command, program: &Path, workspace: &Workspace, target: &str) {
+fn use_as_rustc_wrapper(cargo: &mut Command, program: &Path, scratch: &Path, target: &str) {
     cargo.env("RUSTC_WRAPPER", program);
     // `cargo test` must never pick up an instrumented crate.
-    cargo.env("CARGO_TARGET_DIR", workspace.scratch.join("tests"));
-    cargo.env("CARGO_BUILD_BUILD_DIR", workspace.scratch.join("tests"));
+    cargo.env("CARGO_TARGET_DIR", scratch.join("tests"));
+    cargo.env("CARGO_BUILD_BUILD_DIR", scratch.join("tests"));
     // With an explicit target, cargo passes `--target` to rustc for every crate except build
     // scripts, procedural macros and their dependencies. That tells the wrapper which crates to
     // leave alone.
@@ -172,27 +158,19 @@ fn final_exit_code(
     }
 }
 
-/// The workspace whose tests are run.
-struct Workspace {
-    root: PathBuf,
-    /// `target/interleave`, which holds everything that this program writes.
-    scratch: PathBuf,
-}
-
-impl Workspace {
-    fn locate(args: &Args) -> Result<Self> {
-        let mut cargo = tool("CARGO", "cargo");
-        cargo.args(["metadata", "--no-deps", "--format-version=1"]);
-        if let Some(manifest) = args.value_of("--manifest-path") {
-            cargo.args(["--manifest-path", manifest]);
-        }
-        let metadata: Value = serde_json::from_str(&output(&mut cargo)?)?;
-        let path = |key: &str| metadata[key].as_str().context("cargo metadata is incomplete");
-        let target_dir = args.target_dir.as_deref().unwrap_or(path("target_directory")?);
-        let scratch = std::path::absolute(Path::new(target_dir).join("interleave"))?;
-        fs::create_dir_all(&scratch)?;
-        Ok(Self { root: path("workspace_root")?.into(), scratch })
+/// Creates and returns `target/interleave`, which holds everything that this program writes.
+fn scratch_directory(args: &Args) -> Result<PathBuf> {
+    let mut cargo = tool("CARGO", "cargo");
+    cargo.args(["metadata", "--no-deps", "--format-version=1"]);
+    if let Some(manifest) = args.value_of("--manifest-path") {
+        cargo.args(["--manifest-path", manifest]);
     }
+    let metadata: Value = serde_json::from_str(&output(&mut cargo)?)?;
+    let default = metadata["target_directory"].as_str().context("cargo metadata is incomplete")?;
+    let target_dir = args.target_dir.as_deref().unwrap_or(default);
+    let scratch = std::path::absolute(Path::new(target_dir).join("interleave"))?;
+    fs::create_dir_all(&scratch)?;
+    Ok(scratch)
 }
 
 /// Returns a command for the program that `variable` names, or else for `default`.

@@ -3,14 +3,14 @@
 //! Each test runs in its own process, which writes its result to stderr. [`Report`] parses that and
 //! formats it for the user, and [`Summary`] counts the reports of one test binary.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 use std::{env, fs};
 
 use anyhow::Result;
 
+use crate::FAILURES;
 use crate::args::Args;
-use crate::{FAILURES, ROOT};
 
 /// A result that rests on fewer random schedules than this says why there were so few.
 const FEW_SCHEDULES: usize = 100;
@@ -51,31 +51,21 @@ pub(crate) enum Report {
     Unclear(String),
     /// It cannot be explored, for this reason.
     Skipped(String),
-    /// It failed because the test itself assumes that this `deviation` does not happen.
-    Assumption {
-        deviation: String,
-        note: String,
-    },
     Failed(Failure),
 }
 
 pub(crate) struct Failure {
     preemptions: usize,
     schedule: String,
-    /// Tells `replay` which binary the schedule belongs to.
-    pub(crate) schedule_prefix: &'static str,
     /// The trace that is printed, and the one without omissions.
     trace: String,
     full_trace: String,
-    /// The places at which `confirm` should sleep.
-    pauses: Vec<String>,
 }
 
 impl Report {
     /// Parses what `interleave::runner` wrote, which can be several reports. Later ones know more,
-    /// but only the report `excused` takes a failure back.
+    /// but none takes a failure back.
     pub(crate) fn parse(stderr: &str) -> Option<Self> {
-        let stderr = stderr.rsplit("interleave-report\0excused\0").next()?;
         let reports = stderr.split("interleave-report\0").skip(1).filter_map(Self::parse_one);
         reports.max_by_key(|report| match report {
             Self::Failed(_) => 2,
@@ -103,19 +93,12 @@ impl Report {
             ["too-slow"] => Self::TooSlow,
             ["unclear", text] => Self::Unclear(text.to_owned()),
             ["skipped", reason] => Self::Skipped(reason.to_owned()),
-            ["assumption", deviation, note] => {
-                Self::Assumption { deviation: deviation.to_owned(), note: note.to_owned() }
-            }
-            ["failed", preemptions, schedule, trace, full_trace, ref pauses @ ..] => {
-                Self::Failed(Failure {
-                    preemptions: preemptions.parse().ok()?,
-                    schedule: schedule.to_owned(),
-                    pauses: pauses.iter().copied().filter_map(relative_to_workspace).collect(),
-                    schedule_prefix: "",
-                    trace: trace.to_owned(),
-                    full_trace: full_trace.to_owned(),
-                })
-            }
+            ["failed", preemptions, schedule, trace, full_trace] => Self::Failed(Failure {
+                preemptions: preemptions.parse().ok()?,
+                schedule: schedule.to_owned(),
+                trace: trace.to_owned(),
+                full_trace: full_trace.to_owned(),
+            }),
             _ => return None,
         })
     }
@@ -148,7 +131,6 @@ impl Report {
             Self::TooSlow => "skipped: it computes for longer than the budget allows".to_owned(),
             Self::Unclear(text) => format!("unclear: {text}"),
             Self::Skipped(reason) => format!("skipped: {reason}"),
-            Self::Assumption { note, .. } => format!("note: the test's own code at {note}"),
             Self::Failed(Failure { preemptions: 0, .. }) => {
                 "FAILED  without a preemption".to_owned()
             }
@@ -161,7 +143,7 @@ impl Report {
     /// For a failure, returns its trace and the commands that reproduce it.
     pub(crate) fn details(&self, test: &str, args: &Args) -> Result<Option<String>> {
         let Self::Failed(failure) = self else { return Ok(None) };
-        let Failure { schedule, schedule_prefix, trace, full_trace, pauses, .. } = failure;
+        let Failure { schedule, trace, full_trace, .. } = failure;
         let mut text = String::new();
         for line in trace.lines() {
             text += &format!("  {line}\n");
@@ -173,19 +155,12 @@ impl Report {
         }
 
         let schedule = if schedule.len() > MAX_ID_LENGTH {
-            format!("{schedule_prefix}{}", save(test, "schedule", schedule)?.display())
+            save(test, "schedule", schedule)?.display().to_string()
         } else {
-            format!("{schedule_prefix}{schedule}")
+            schedule.clone()
         };
         let replay = args.command_for(&["replay", test, &schedule]);
-        text += &format!("\n  Run this schedule again:  {replay}");
-
-        let mut confirm = vec!["confirm", test];
-        confirm.extend(pauses.iter().map(String::as_str));
-        text += &format!("\n  Try it on real threads:   {}\n", args.command_for(&confirm));
-        if args.multi_thread {
-            text += "  `confirm` ignores --multi-thread, so set flavor = \"multi_thread\" on the test first.\n";
-        }
+        text += &format!("\n  Run this schedule again:  {replay}\n");
         Ok(Some(text))
     }
 }
@@ -197,13 +172,6 @@ fn save(test: &str, extension: &str, text: &str) -> Result<PathBuf> {
     let file = folder.join(format!("{}.{extension}", test.replace("::", "-")));
     fs::write(&file, format!("{text}\n"))?;
     Ok(file)
-}
-
-/// Returns `None` for a file outside the workspace, where `confirm` cannot add a sleep.
-fn relative_to_workspace(path: &str) -> Option<String> {
-    let root = env::var(ROOT).ok()?;
-    let path = Path::new(&root).join(path);
-    Some(path.strip_prefix(root).ok()?.display().to_string())
 }
 
 /// The number of tests with each kind of result.
@@ -229,7 +197,6 @@ impl Summary {
         match report {
             Report::SingleThreaded => self.single_threaded += 1,
             Report::CurrentThread => self.current_thread += 1,
-            Report::Assumption { .. } => {}
             Report::Exhaustive { .. } | Report::Random { .. } | Report::Beginning { .. } => {
                 self.ok += 1;
             }

@@ -13,7 +13,7 @@ use anyhow::{Context as _, Result};
 use serde_json::Value;
 
 use crate::checker::Checker;
-use crate::{exit_code, miri, tokio};
+use crate::{exit_code, tokio};
 
 /// Crates that keep the real `std`, including those whose names continue with an underscore.
 ///
@@ -70,7 +70,7 @@ impl<'a> Unit<'a> {
 ///
 /// Returns `None` for other calls of rustc: cargo's queries, which have no `--out-dir`, and the
 /// compiler probes of build scripts, which have no `--json`.
-pub(crate) fn output_path(args: &[String]) -> Option<PathBuf> {
+fn output_path(args: &[String]) -> Option<PathBuf> {
     let name = value_of(args, "--crate-name")?;
     if !args.iter().any(|arg| arg.starts_with("--json=")) {
         return None;
@@ -112,9 +112,6 @@ fn compile_unit(rustc: &str, unit: &Unit<'_>, checker: &Checker) -> Result<ExitS
     };
     if output.status.success() {
         io::stderr().write_all(&output.stderr)?;
-        if unit.has_harness() {
-            miri::compile(rustc, &args, &unit.output)?;
-        }
         return Ok(output.status);
     }
 

@@ -10,11 +10,11 @@ mod real_sockets;
 #[path = "../src/watchdog.rs"]
 mod watchdog;
 
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use std::{fs, thread};
 
 const FIXTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixture");
 
@@ -41,16 +41,10 @@ impl Run {
         assert_eq!(self.code, Some(code), "{}", self.text);
     }
 
-    /// Returns the arguments of the command that this run suggested after a failure.
-    fn suggestion(&self, action: &str) -> String {
-        let start = format!("cargo interleave {action}");
-        let (_, rest) = self.stdout.split_once(&start).expect("the command is suggested");
-        format!("{action}{}", rest.lines().next().unwrap())
-    }
-
-    /// Runs the `replay` or `confirm` command that this run suggested.
-    fn follow(&self, action: &str) -> Run {
-        interleave(&self.suggestion(action))
+    /// Runs the `replay` command that this run suggested.
+    fn replay(&self) -> Run {
+        let (_, rest) = self.stdout.split_once("cargo interleave replay").expect("it is suggested");
+        interleave(&format!("replay{}", rest.lines().next().unwrap()))
     }
 }
 
@@ -94,9 +88,8 @@ fn run(command: &mut Command) -> Run {
 #[test]
 fn correct_tests_pass_and_say_what_was_checked() {
     let run = interleave("test passes --budget 1");
-    run.assert(PASSED, &["exploring 11 tests of cases, 1 s each", "11 ok, 0 failed, 1 ignored"]);
+    run.assert(PASSED, &["exploring 10 tests of cases, 1 s each", "10 ok, 0 failed, 1 ignored"]);
     run.assert(PASSED, &["passes::two_threads ok all "]);
-    run.assert(PASSED, &["compiled with cfg(miri)"]);
     let many_threads = run.stdout.lines().find(|line| line.contains("many_threads")).unwrap();
     assert!(many_threads.contains(" random schedules"), "{many_threads}");
 }
@@ -110,7 +103,7 @@ fn a_race_is_found_and_replayed() {
     run.assert(FAILED, &["FAILED with 1 preemption", "lib.rs:24", marker, "sold twice"]);
     assert!(!run.text.contains("sold Some"), "the output of thousands of runs is hidden");
 
-    let replay = run.follow("replay");
+    let replay = run.replay();
     replay.assert(FAILED, &["sold Some(2) and Some(2)", "panicked at tests/cases.rs", marker]);
     for noise in ["panicked in task", "to rerun"] {
         assert!(!replay.text.contains(noise), "{}", replay.text);
@@ -121,26 +114,7 @@ fn a_race_is_found_and_replayed() {
 fn a_race_on_a_static_is_found_and_replayed() {
     let run = interleave("test fails::with_a_static --budget 60");
     run.assert(FAILED, &["FAILED with 1 preemption", "left: 1"]);
-    run.follow("replay").assert(FAILED, &["left: 1"]);
-}
-
-/// `confirm` rebuilds the code with sleeps at the preemptions. Here one race needs them in the test
-/// and the other in the library. The library is a cdylib, so its files have the same names in both
-/// builds, and concurrent runs must not use each other's.
-#[test]
-fn each_confirm_runs_with_its_own_sleeps() {
-    let in_test = interleave("test fails::with_a_static --budget 60").suggestion("confirm");
-    let in_library = interleave("test a_seat_is_sold_once --budget 60").suggestion("confirm");
-    let confirmed = "confirmed: on real threads, the test failed";
-    let confirm_test = || interleave_now(&in_test).assert(FAILED, &["left: 1", confirmed]);
-    let confirm_library = || interleave_now(&in_library).assert(FAILED, &["sold twice", confirmed]);
-
-    let _turn = take_turn();
-    confirm_test();
-    thread::scope(|scope| {
-        scope.spawn(confirm_library);
-        confirm_test();
-    });
+    run.replay().assert(FAILED, &["left: 1"]);
 }
 
 /// The second script closes its stderr, so the end of the output does not mean that it has exited.
@@ -176,7 +150,7 @@ fn memory_errors_and_crashes_fail_with_a_trace() {
     run.assert(FAILED, &["std::process::abort(); T1 crashed: abort (two at once)", "3 failed"]);
 
     let run = interleave("test --test hard freed_twice --budget 60");
-    run.follow("replay").assert(FAILED, &["---- preempted ----", "crashed: double free"]);
+    run.replay().assert(FAILED, &["---- preempted ----", "crashed: double free"]);
 }
 
 #[test]
@@ -191,7 +165,7 @@ fn a_long_failure_is_shrunk_to_two_screens() {
     let run = interleave("test --test hard at_the_end --budget 3");
     run.assert(FAILED, &["FAILED with 1 preemption", "---- preempted ----", "All steps: /"]);
     assert!(run.stdout.lines().count() < 80, "{}", run.stdout);
-    run.follow("replay").assert(FAILED, &["an update is lost"]);
+    run.replay().assert(FAILED, &["an update is lost"]);
 }
 
 #[test]
@@ -209,7 +183,7 @@ fn a_timeout_expires_early_only_within_the_allowed_delay() {
 
     let run = interleave("test --test hard of_10_ms --max-delay 0.02 --budget 60");
     run.assert(FAILED, &["---- timeout expires ----", "the sender is faster"]);
-    run.follow("replay").assert(FAILED, &["the sender is faster"]);
+    run.replay().assert(FAILED, &["the sender is faster"]);
 }
 
 #[test]
@@ -311,7 +285,7 @@ fn correct_tokio_tests_pass() {
 }
 
 #[test]
-fn a_race_between_tasks_is_found_replayed_and_confirmed() {
+fn a_race_between_tasks_is_found_and_replayed() {
     let run = with_tokio("--budget 20 between_two_locks");
     run.assert(
         FAILED,
@@ -319,18 +293,16 @@ fn a_race_between_tasks_is_found_replayed_and_confirmed() {
     );
     assert!(!run.text.contains("withdraw_twice("), "the macro's `block_on` is left out");
 
-    run.follow("replay").assert(FAILED, &["---- preempted ----", "paid out twice"]);
-    run.follow("confirm").assert(FAILED, &["paid out twice", "confirmed: on real threads"]);
+    run.replay().assert(FAILED, &["---- preempted ----", "paid out twice"]);
 }
 
 #[test]
-fn a_race_across_an_await_is_found_replayed_and_confirmed_on_one_thread() {
+fn a_race_across_an_await_is_found_and_replayed_on_one_thread() {
     let run = with_tokio("--budget 20 across_an_await");
     let marker = "task 1 ---- yields ---- // before ";
     run.assert(FAILED, &["FAILED with 1 preemption", marker, "task 2 // spawned in lib.rs:"]);
 
-    run.follow("replay").assert(FAILED, &[marker, "paid out twice"]);
-    run.follow("confirm").assert(FAILED, &["paid out twice", "confirmed: on real threads"]);
+    run.replay().assert(FAILED, &[marker, "paid out twice"]);
 }
 
 #[test]
@@ -365,7 +337,7 @@ fn current_thread_tests_get_workers_only_on_request() {
 
     let run = with_tokio("--budget 20 --multi-thread needs_threads");
     run.assert(FAILED, &["paid out twice"]);
-    run.follow("replay").assert(FAILED, &["paid out twice"]);
+    run.replay().assert(FAILED, &["paid out twice"]);
 
     with_tokio("--multi-thread with_paused_time").assert(PASSED, &["skipped: it pauses time"]);
 }
@@ -385,24 +357,20 @@ fn simulated_sockets_behave_like_real_ones() {
 }
 
 #[test]
-fn a_short_write_is_found_and_confirmed() {
+fn a_short_write_is_found() {
     let run = with_tokio("--budget 20 short_write");
     run.assert(FAILED, &["FAILED with 1 preemption", "the socket accepts only 1 of 5 bytes"]);
-    run.follow("confirm").assert(FAILED, &["early eof", "confirmed: on real threads"]);
 }
 
 #[test]
-fn a_timer_in_the_middle_of_a_message_is_found_replayed_and_confirmed() {
+fn a_timer_in_the_middle_of_a_message_is_found_and_replayed() {
     let run = with_tokio("--budget 20 slow_read");
     let events = ["only 1 of 4 bytes have arrived", "a timer fires before the other bytes arrive"];
     run.assert(FAILED, &events);
-    run.follow("replay").assert(FAILED, &events);
-    run.follow("confirm").assert(FAILED, &["UnexpectedEof", "confirmed: on real threads"]);
+    run.replay().assert(FAILED, &events);
 }
 
 #[test]
-fn the_assumptions_of_a_test_are_only_noted() {
-    let note = "note: the test's own code at framing.rs";
-    let run = with_tokio("tests::own_");
-    run.assert(PASSED, &[note, "server.read(", "sleep(", "2 ok, 0 failed"]);
+fn a_failure_is_reported_even_if_the_test_itself_takes_one_read_for_a_message() {
+    with_tokio("--budget 20 own_read").assert(FAILED, &["of 5 bytes have arrived"]);
 }

@@ -58,12 +58,8 @@ pub(crate) enum Action {
         text: String,
         is_default: bool,
     },
-    /// A socket does something unusual, which counts as a preemption.
-    Deviation {
-        text: String,
-        /// The argument that makes `cargo interleave confirm` do the same to a real socket.
-        confirm: String,
-    },
+    /// A socket or a `Condvar` does the unusual thing in this text, which counts as a preemption.
+    Deviation(String),
     /// A line from [`note!`](crate::note!).
     Note(String),
     /// The thread panics. The panic may still be caught.
@@ -107,7 +103,7 @@ encode!(enum Action {
     Ends { 0: task },
     Yields,
     Selects { text: description, is_default: is_default_branch },
-    Deviation { text: description, confirm: argument },
+    Deviation { 0: text },
     Note { 0: text },
     Panics { 0: message }
 });

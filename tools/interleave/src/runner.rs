@@ -27,7 +27,7 @@ use std::{env, fs};
 pub use std::prelude::v1::test;
 
 use crate::models::panics::message_of;
-use crate::record::{Action, Mode};
+use crate::record::Mode;
 use crate::schedule::Explanation;
 use crate::scheduler::{Ending, Length, Run};
 use crate::search::{self, Config, FIRST_RUNS, Outcome, Scenario};
@@ -36,9 +36,6 @@ use process::{in_child, report};
 
 /// The exit code of a replay that fails, which is that of a failed `cargo test`.
 const TEST_FAILED: i32 = 101;
-
-/// `confirm` is given at most this number of places to sleep at.
-const MAX_PAUSES: usize = 5;
 
 /// What a test can return.
 pub trait TestResult {
@@ -91,7 +88,6 @@ pub fn run<T: TestResult + 'static>(test: fn() -> T, expected_panic: Option<&'st
         budget: seconds("INTERLEAVE_BUDGET").unwrap_or(defaults.budget),
         run_timeout: seconds("INTERLEAVE_RUN_TIMEOUT").unwrap_or(defaults.run_timeout),
         max_delay: seconds("INTERLEAVE_MAX_DELAY").unwrap_or(defaults.max_delay),
-        explores_long: env::var_os("INTERLEAVE_ONLY_SHORT").is_none(),
         ..defaults
     };
     if let Ok(id) = env::var("INTERLEAVE_REPLAY") {
@@ -200,6 +196,9 @@ pub(crate) fn end_at_limit() {
 
 /// Reports a failure before it is shrunk and recorded, so that nothing in those runs can hide it.
 pub(crate) fn report_early(run: &Run) {
+    if run.index == 1 {
+        return; // The first schedule may yet turn out to need something that the checker lacks.
+    }
     let message = run.failure().unwrap_or_default();
     let preemptions = run.preemptions.to_string();
     process::send(&["failed", &preemptions, &run.plan.to_string(), message, message]);
@@ -230,24 +229,14 @@ fn report_outcome(start: Duration, outcome: &Outcome) -> ! {
     }
 }
 
-/// Reports a failure, with the places at which `cargo interleave confirm` should pause a thread.
 fn report_failure(schedule: &Schedule) -> ! {
-    net::excuses::report_excuse(schedule);
+    if schedule.index() == 1
+        && let Some(reason) = net::limitation(schedule)
+    {
+        report(&["skipped", &reason]);
+    }
     let Explanation { short, full } = explanation(schedule);
-    let preemptions = schedule.preemptions().to_string();
-    let mut fields = vec!["failed".to_owned(), preemptions, schedule.id(), short, full];
-    for point in schedule.preemption_points().into_iter().take(MAX_PAUSES) {
-        let pause = format!("{}:{}:{}", point.file.display(), point.line, point.column);
-        if !fields.contains(&pause) {
-            fields.push(pause);
-        }
-    }
-    for entry in schedule.log() {
-        if let Action::Deviation { confirm, .. } = &entry.action {
-            fields.push(confirm.clone());
-        }
-    }
-    report(&fields.iter().map(String::as_str).collect::<Vec<_>>())
+    report(&["failed", &schedule.preemptions().to_string(), &schedule.id(), &short, &full])
 }
 
 /// Returns the trace of a failure, and says so if a value in it comes from freed memory.

@@ -102,9 +102,6 @@ pub struct Config {
     /// How long threads that could run may be delayed in one run, so that timeouts up to this length
     /// can expire before they continue. The default is 1 ms.
     pub max_delay: Duration,
-    /// Whether to explore the beginning of a long scenario, instead of returning
-    /// [`Outcome::TooSlow`]. The default is `true`.
-    pub explores_long: bool,
     /// Whether to apply the rules of [`holds`](crate::holds): any timeout may expire while other
     /// threads can still run, `park` may wake spuriously, a thread that never yields is never
     /// descheduled for free, and all threads must end or become idle.
@@ -123,7 +120,6 @@ impl Default for Config {
             run_timeout: Duration::from_secs(2),
             preemptions: 3,
             max_delay: Duration::from_millis(1),
-            explores_long: true,
             adversarial: false,
             isolate: None,
         }
@@ -196,12 +192,7 @@ pub fn explore(config: &Config, scenario: &Scenario) -> Outcome {
 /// Explores a scenario whose runs are short, until one of them needs [`follow_up`].
 pub(crate) fn explore_short(config: &Config, scenario: &Scenario) -> Result<Outcome, Box<Run>> {
     let executor = config.executor(scenario).with_length(Length::Beginning(LONG_RUN));
-    let mut probe = executor.clone();
-    if !config.explores_long {
-        // There is no use in waiting for a run that leaves no time for many others.
-        probe.rules.timeout = Some(config.run_timeout / MIN_RANDOM_SCHEDULES as u32);
-    }
-    let first = probe.run_request(Request::default());
+    let first = executor.run_request(Request::default());
     if first.ending != Ending::Passed || first.reached.is_some() {
         return Err(first.after(0));
     }
@@ -252,7 +243,6 @@ pub(crate) fn follow_up(config: &Config, scenario: &Scenario, run: Run) -> Outco
                 .to_owned(),
         ),
         // What remains is a default schedule that was cut off or has timed out.
-        Ending::Passed | Ending::TimedOut if !config.explores_long => Outcome::TooSlow,
         Ending::Passed | Ending::TimedOut => long::explore(config, &executor, &run)
             .unwrap_or_else(|run| failure::explain(config, &executor, *run)),
     }

@@ -12,7 +12,6 @@
 //!   with the next write, so that only the first kind of deviation splits what a reader gets.
 
 mod epoll;
-pub(super) mod excuses;
 mod functions;
 mod kernel;
 
@@ -29,9 +28,9 @@ use crate::models::clock::Instant;
 use crate::models::waiters::{Waiters, step};
 use crate::models::{calm, turns};
 use crate::record::{Action, record};
+use crate::schedule::Schedule;
 use crate::{note, tasks, until_others_wait};
 use epoll::{ERR, HUP, OUT};
-use excuses::Kind;
 use kernel::{Delay, FileId, Kernel, Result, Role};
 
 /// The longest time for which bytes are delayed. Tests rely on timeouts that are not much longer.
@@ -43,6 +42,12 @@ const MAX_WAITS: usize = 32;
 /// A read is cut in its middle, and up to this many bytes from either end, which is where length
 /// prefixes and delimiters are.
 const CUT_MARGIN: usize = 4;
+
+/// The note about a refused connection to a port that has not had a listener.
+const REFUSED: &str = "nothing listens on port ";
+
+/// The note about a listener on a port that has been used before.
+const LISTENS: &str = "now listens on port ";
 
 thread_local! {
     static KERNEL: RefCell<Kernel> = RefCell::default();
@@ -60,6 +65,21 @@ pub(super) fn reset() {
 /// socket. A delay would make timeouts expire, however long they are.
 pub(super) fn pause_time() {
     with(|kernel| kernel.is_time_paused = true);
+}
+
+/// Says why the model cannot run the test, if that explains the failure of its first schedule.
+pub(super) fn limitation(first: &Schedule) -> Option<String> {
+    if first.message().contains("Bad file descriptor") {
+        return Some("it passes a socket directly to the kernel, as async-std and smol do".into());
+    }
+    let notes = first.log().iter().filter_map(|entry| match &entry.action {
+        Action::Note(note) => Some(note),
+        _ => None,
+    });
+    let notes: Vec<_> = notes.collect();
+    let mut refusals = notes.iter().filter(|note| note.starts_with(REFUSED));
+    let absent = refusals.find(|note| !notes.contains(&&note.replace(REFUSED, LISTENS)))?;
+    Some(format!("it seems to need a server outside the test: {absent}"))
 }
 
 /// Calls `work` without a switch point, and wakes the threads that are blocked on what it changed.
@@ -111,19 +131,17 @@ fn block<T>(
 }
 
 /// Lets the search pick one of the `options`. The default is to pick none.
-fn deviate<T: Copy>(kind: Kind, options: &[T]) -> Option<T> {
+fn deviate<T: Copy>(options: &[T]) -> Option<T> {
     let is_time_paused = with(|kernel| kernel.is_time_paused);
     if options.is_empty() || is_time_paused || std::thread::panicking() || calm::is_calm() {
         return None;
     }
-    // The step stays even without options, so that a schedule means the same when it is replayed.
-    let count = if excuses::is_ruled_out(kind) { 0 } else { options.len() };
-    turns::choose(count + 1).checked_sub(1).map(|index| options[index])
+    turns::choose(options.len() + 1).checked_sub(1).map(|index| options[index])
 }
 
-/// Adds a deviation to the trace, with the argument that makes `confirm` cause it.
-fn explain(text: String, confirm: String) {
-    record(Action::Deviation { text, confirm });
+/// Adds a deviation to the trace.
+fn explain(text: String) {
+    record(Action::Deviation(text));
 }
 
 fn require_loopback(address: SocketAddr, action: &str) {
@@ -146,7 +164,7 @@ fn listen(fd: c_int) -> Result<()> {
     });
     let is_new = with(|kernel| kernel.known_ports.insert(port));
     if !is_new {
-        note!("{}{port}", excuses::LISTENS);
+        note!("{LISTENS}{port}");
     }
     Ok(())
 }
@@ -157,7 +175,7 @@ fn connect(fd: c_int, address: SocketAddr) -> Result<()> {
     let result = with(|kernel| kernel.connect(file, address));
     let is_new = with(|kernel| kernel.known_ports.insert(address.port()));
     if is_new {
-        note!("{}{}", excuses::REFUSED, address.port());
+        note!("{REFUSED}{}", address.port());
     }
     with(|kernel| {
         if !kernel.files[file].is_nonblocking {
@@ -198,10 +216,10 @@ fn receive(fd: c_int, max: usize, flags: c_int) -> Result<Vec<u8>> {
         return Ok(with(|kernel| kernel.files[file].inbox.iter().take(length).copied().collect()));
     }
 
-    let Some(cut) = deviate(Kind::Cut, &with(|kernel| read_cuts(kernel, file, length))) else {
+    let Some(cut) = deviate(&with(|kernel| read_cuts(kernel, file, length))) else {
         return Ok(with(|kernel| kernel.take(file, length)));
     };
-    explain(format!("only {cut} of {length} bytes have arrived"), format!("read={cut}/{length}"));
+    explain(format!("only {cut} of {length} bytes have arrived"));
     let delay = Delay { latest: Instant::now() + MAX_DELAY, waits_left: MAX_WAITS };
     with(|kernel| {
         let epolls = kernel.epolls(file);
@@ -229,9 +247,8 @@ fn read_cuts(kernel: &Kernel, file: FileId, length: usize) -> Vec<usize> {
 fn send(fd: c_int, bytes: &[u8], flags: c_int) -> Result<usize> {
     let file = enter(fd)?;
     let length = bytes.len();
-    if let Some(cut) = deviate(Kind::Cut, &with(|kernel| write_cuts(kernel, file, length))) {
-        let text = format!("the socket accepts only {cut} of {length} bytes");
-        explain(text, format!("write={cut}/{length}"));
+    if let Some(cut) = deviate(&with(|kernel| write_cuts(kernel, file, length))) {
+        explain(format!("the socket accepts only {cut} of {length} bytes"));
         with(|kernel| {
             kernel.files[file].unsent.extend(&bytes[..cut]);
             kernel.notify(file, OUT); // The writer will wait for a new event.
@@ -300,8 +317,8 @@ fn wait_for_events(
         }
         let latest = with(|kernel| kernel.files[file].delay.as_ref().map(|delay| delay.latest));
         let is_timer_near = deadline.zip(latest).is_some_and(|(timer, latest)| timer <= latest);
-        if is_timer_near && deviate(Kind::Slow, &[()]).is_some() {
-            explain("a timer fires before the other bytes arrive".into(), excuses::SLOW.into());
+        if is_timer_near && deviate(&[()]).is_some() {
+            explain("a timer fires before the other bytes arrive".into());
             return Ok(wait(epoll, deadline, take_events).unwrap_or_default());
         }
         with(|kernel| kernel.deliver(file));

@@ -127,7 +127,7 @@ impl Builder {
                     self.replace_or_push(thread, Some(site.location), Event::Note(text.clone()));
                 }
             }
-            Action::Selects { text, .. } | Action::Deviation { text, .. } => {
+            Action::Selects { text, .. } | Action::Deviation(text) => {
                 self.deviate(thread, Event::Deviation(text.clone()), &entry.stack);
             }
             Action::Note(text) => self.push(thread, None, Event::Note(text.clone())),

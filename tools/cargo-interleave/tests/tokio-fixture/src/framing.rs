@@ -45,15 +45,6 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn own_sleep() {
-        let (mut client, mut server) = pair().await;
-        let reader = tokio::spawn(async move { server.read_u16().await });
-        client.write_u16(7).await.unwrap();
-        tokio::time::sleep(Duration::from_millis(20)).await;
-        assert!(reader.is_finished());
-    }
-
-    #[tokio::test]
     async fn own_read() {
         let (mut client, mut server) = pair().await;
         tokio::spawn(async move { client.write_all(b"hello").await.unwrap() });

@@ -66,8 +66,7 @@ mod fails {
         withdraw_twice(withdraw_carelessly).await;
     }
 
-    // `confirm` needs two workers even on a machine with one core.
-    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[tokio::test(flavor = "multi_thread")]
     async fn between_two_locks() {
         withdraw_twice(withdraw_carelessly).await;
     }
