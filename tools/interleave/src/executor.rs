@@ -7,7 +7,7 @@
 use std::cell::RefCell;
 use std::panic::{self, AssertUnwindSafe};
 use std::rc::Rc;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use std::{mem, thread};
 
@@ -17,7 +17,8 @@ use shuttle::{FailurePersistence, MaxSteps};
 use crate::models::{self, panics};
 use crate::plan::Plan;
 use crate::record::Mode;
-use crate::scheduler::{Ending, Length, Request, Rules, Run, Scheduler};
+use crate::run::{Ending, Length, Request, Rules, Run};
+use crate::scheduler::Scheduler;
 use crate::{stopwatch, tasks};
 
 /// Under adversarial rules, a run with more steps than this is reported as endless.
@@ -29,6 +30,9 @@ pub type Scenario = Arc<dyn Fn() + Send + Sync>;
 /// A function that calls its argument in a forked process. It returns the bytes that the argument
 /// returned there, or says why the process died.
 pub type Isolate = fn(&mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, String>;
+
+/// What is called when a run is stopped in the middle, before shuttle cleans it up.
+pub(crate) static AT_LIMIT: OnceLock<fn()> = OnceLock::new();
 
 thread_local! {
     /// The scheduler of the run in progress.
@@ -247,9 +251,11 @@ impl<S: Strategy> shuttle::scheduler::Scheduler for SharedBatch<S> {
         is_yielding: bool,
     ) -> Option<TaskId> {
         let next = with_scheduler(|scheduler| scheduler.next_task(tasks, current, is_yielding));
-        #[cfg(all(feature = "command", target_os = "linux"))]
-        if next.is_none() && with_scheduler(|scheduler| scheduler.has_reached_limit()) {
-            crate::runner::end_at_limit();
+        if next.is_none()
+            && let Some(at_limit) = AT_LIMIT.get()
+            && with_scheduler(|scheduler| scheduler.has_reached_limit())
+        {
+            at_limit();
         }
         next
     }

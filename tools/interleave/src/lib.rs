@@ -10,6 +10,8 @@ mod check;
 mod encode;
 mod environment;
 mod executor;
+#[cfg(all(feature = "command", target_os = "linux"))]
+mod heap;
 pub mod models;
 mod plan;
 #[cfg(all(feature = "command", target_os = "linux"))]
@@ -17,6 +19,7 @@ mod plan;
 pub mod prelude;
 mod priorities;
 mod record;
+mod run;
 #[cfg(all(feature = "command", target_os = "linux"))]
 #[doc(hidden)]
 pub mod runner;
@@ -56,7 +59,11 @@ pub mod sync {
     pub use crate::models::{atomic, mpsc};
 }
 
-pub use models::thread;
+/// `std::thread`, with threads that the checker schedules.
+pub mod thread {
+    pub use crate::models::scope::{Scope, ScopedJoinHandle, scope};
+    pub use crate::models::thread::*;
+}
 
 /// `std::panic`, with functions that keep track of which thread is unwinding.
 pub mod panic {

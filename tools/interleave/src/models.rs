@@ -21,7 +21,7 @@ pub mod mpsc;
 pub(crate) mod once;
 pub(crate) mod panics;
 pub(crate) mod rwlock;
-mod scope;
+pub(crate) mod scope;
 pub mod sync;
 pub mod thread;
 pub mod time;
@@ -31,7 +31,7 @@ pub(crate) mod waiters;
 pub use iter::{Iter, Receives};
 
 use crate::plan::ExtraPoints;
-use crate::scheduler::Rules;
+use crate::run::Rules;
 use crate::tasks;
 
 /// Lets the checker run another thread. Outside a scenario it does nothing.

@@ -9,7 +9,7 @@ use std::cmp::Reverse;
 
 use crate::models::turns::{Candidates, Point};
 use crate::plan::Seed;
-use crate::scheduler::Rules;
+use crate::run::Rules;
 
 /// The styles that consecutive seeds use.
 const STYLES: [Style; 4] = [Style::Restless, Style::Plain, Style::Unfair, Style::Spinning];

@@ -8,11 +8,11 @@
 //! This module needs Linux and glibc, and the command refuses every other target.
 
 mod crash;
-pub(crate) mod heap;
 mod interpose;
 mod net;
 pub mod parking_lot_core;
 mod process;
+mod report;
 pub mod tokio;
 pub mod yields;
 
@@ -26,16 +26,14 @@ use std::{env, fs};
 /// The built-in attribute, which the checker's `#[test]` expands to.
 pub use std::prelude::v1::test;
 
-use crate::models::panics::message_of;
+use crate::models::panics::{message_of, threads_may_panic};
 use crate::record::Mode;
-use crate::schedule::Explanation;
-use crate::scheduler::{Ending, Length, Run};
+use crate::run::{Ending, Length, Run};
 use crate::search::{self, Config, FIRST_RUNS, Outcome, Scenario};
-use crate::{Schedule, executor, stopwatch, tasks, threads_may_panic};
-use process::{in_child, report};
-
-/// The exit code of a replay that fails, which is that of a failed `cargo test`.
-const TEST_FAILED: i32 = 101;
+use crate::{executor, heap, stopwatch, tasks};
+pub use crash::skip;
+use process::in_child;
+use report::{end_replay, report_early, report_failure, report_outcome};
 
 /// What a test can return.
 pub trait TestResult {
@@ -74,7 +72,7 @@ pub fn run<T: TestResult + 'static>(test: fn() -> T, expected_panic: Option<&'st
         yields::reset();
         process::clear_error_output();
         crash::install_handler();
-        heap::reset();
+        heap::reset(crash::end);
         threads_may_panic();
         match expected_panic {
             Some(expected) => assert_panics(test, expected),
@@ -95,6 +93,7 @@ pub fn run<T: TestResult + 'static>(test: fn() -> T, expected_panic: Option<&'st
         replay(&config, fs::read_to_string(&id).unwrap_or(id).trim(), &scenario);
     }
     process::prepare(&config);
+    executor::AT_LIMIT.get_or_init(|| crash::end_at_limit);
 
     // Make one allocation to see whether the global allocator uses the checker's primitives. The
     // checker's own allocations would then switch threads, or change what the allocator counts.
@@ -107,16 +106,25 @@ pub fn run<T: TestResult + 'static>(test: fn() -> T, expected_panic: Option<&'st
 
     let config = Config { isolate: Some(in_child), ..config };
     let start = stopwatch::now();
-    let outcome = match last_run.and_then(|run| check_in_new_process(&config, &scenario, run)) {
-        Some(run) => search::follow_up(&config, &scenario, run),
-        None => search::explore(&config, &scenario),
+    let result = match last_run.and_then(|run| check_in_new_process(&config, &scenario, run)) {
+        Some(run) => Err(Box::new(run)),
+        None => search::explore_short(&config, &scenario),
     };
-    report_outcome(start, &outcome);
-}
+    let run = match result.or_else(|run| search::follow_up(&config, &scenario, run)) {
+        Ok(outcome) => report_outcome(start, &outcome),
+        Err(run) => *run,
+    };
 
-/// Ends the test as skipped, because it does something that the checker cannot control.
-pub fn skip(reason: &str) -> ! {
-    report(&["skipped", reason])
+    // The first schedule may fail only because it needs something that the checker lacks.
+    let is_first = run.index == 1;
+    if !is_first {
+        report_early(&run);
+    }
+    let schedule = search::failure::explain(&config, &scenario, run);
+    if is_first && let Some(reason) = net::limitation(&schedule) {
+        skip(&reason);
+    }
+    report_failure(&schedule);
 }
 
 /// Reads a number of seconds from an environment variable.
@@ -136,8 +144,11 @@ fn assert_panics<T>(test: fn() -> T, expected: &str) {
 fn search_in_one_process(config: &Config, scenario: &Scenario) -> Option<Run> {
     let result = in_child(&mut || match search::explore_short(config, scenario) {
         Ok(Outcome::Nondeterministic(_)) => Vec::new(),
+        Ok(Outcome::SingleThreaded) if tokio::could_switch_flavor() => {
+            process::report(&["current-thread"])
+        }
         Ok(outcome) => report_outcome(Duration::ZERO, &outcome), // A child starts at zero.
-        Err(run) => encode(&run),
+        Err(run) => process::encode(&run),
     });
     let bytes = result.inspect_err(|reason| report_unrepeated(reason)).ok()?;
     borsh::from_slice(&bytes).ok()
@@ -169,86 +180,6 @@ fn report_unrepeated(message: &str) {
     process::send(&["unclear", &text]);
 }
 
-fn encode(run: &Run) -> Vec<u8> {
-    borsh::to_vec(run).expect("writing to a vector does not fail")
-}
-
-/// Ends a process that has crashed during `run`.
-fn end_with_crash(run: Option<Run>) -> ! {
-    match run {
-        Some(run) if process::is_exploring() => process::finish_child(&encode(&run)),
-        Some(run) => end_replay(Schedule::of(run, 1)),
-        None => std::process::abort(),
-    }
-}
-
-/// Ends a child whose run was stopped in the middle, instead of letting shuttle clean it up.
-///
-/// That would drop the closures of threads that have not started, and such a `Drop` can spin forever
-/// on a lock that a stopped thread holds.
-pub(crate) fn end_at_limit() {
-    if process::is_exploring()
-        && let Some(run) = executor::abandon_run(Ending::Passed)
-    {
-        process::finish_child(&encode(&run));
-    }
-}
-
-/// Reports a failure before it is shrunk and recorded, so that nothing in those runs can hide it.
-pub(crate) fn report_early(run: &Run) {
-    if run.index == 1 {
-        return; // The first schedule may yet turn out to need something that the checker lacks.
-    }
-    let message = run.failure().unwrap_or_default();
-    let preemptions = run.preemptions.to_string();
-    process::send(&["failed", &preemptions, &run.plan.to_string(), message, message]);
-}
-
-/// Reports the outcome of a search that began at the stopwatch reading `start`.
-fn report_outcome(start: Duration, outcome: &Outcome) -> ! {
-    match outcome {
-        Outcome::SingleThreaded if tokio::could_switch_flavor() => report(&["current-thread"]),
-        Outcome::SingleThreaded => report(&["single-threaded"]),
-        Outcome::Exhaustive { schedules, preemptions } => {
-            report(&["exhaustive", &schedules.to_string(), &preemptions.to_string()])
-        }
-        Outcome::Random { schedules } => report(&[
-            "random",
-            &schedules.to_string(),
-            &stopwatch::since(start).as_millis().to_string(),
-        ]),
-        Outcome::Beginning { schedules, whole } => {
-            report(&["beginning", &schedules.to_string(), &whole.to_string()])
-        }
-        Outcome::Failed(schedule) => report_failure(schedule),
-        Outcome::Unclear(text) => report(&["unclear", text]),
-        Outcome::Nondeterministic(difference) => {
-            skip(&format!("it is not deterministic: {difference}"))
-        }
-        Outcome::TooSlow => report(&["too-slow"]),
-    }
-}
-
-fn report_failure(schedule: &Schedule) -> ! {
-    if schedule.index() == 1
-        && let Some(reason) = net::limitation(schedule)
-    {
-        report(&["skipped", &reason]);
-    }
-    let Explanation { short, full } = explanation(schedule);
-    report(&["failed", &schedule.preemptions().to_string(), &schedule.id(), &short, &full])
-}
-
-/// Returns the trace of a failure, and says so if a value in it comes from freed memory.
-fn explanation(schedule: &Schedule) -> Explanation {
-    let mut explanation = schedule.explain();
-    if heap::mentions_poison(schedule.message()) {
-        explanation.short +=
-            "\nThe checker fills freed memory with 0xde, so this is a use after free.";
-    }
-    explanation
-}
-
 /// Runs one schedule in this process, where a debugger can follow it.
 fn replay(config: &Config, id: &str, scenario: &Scenario) -> ! {
     let test = Arc::clone(scenario);
@@ -267,15 +198,4 @@ fn replay(config: &Config, id: &str, scenario: &Scenario) -> ! {
             std::process::exit(1)
         }
     }
-}
-
-fn end_replay(failure: Option<Schedule>) -> ! {
-    let Some(schedule) = failure else {
-        println!(
-            "\nThe test passes under this schedule. If you have changed the code, explore it again."
-        );
-        std::process::exit(0)
-    };
-    println!("\n{}", explanation(&schedule).short);
-    std::process::exit(TEST_FAILED)
 }

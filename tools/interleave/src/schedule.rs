@@ -4,7 +4,7 @@
 //! The log is turned into lines of source code only when a trace is asked for, because that is slow.
 
 #[cfg(all(feature = "command", target_os = "linux"))]
-mod explanation;
+pub(crate) mod explanation;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -13,11 +13,9 @@ use std::{env, fmt, fs};
 use crate::environment;
 use crate::executor::MAX_STEPS;
 use crate::record::{Action, Entry};
-use crate::scheduler::{Ending, Run};
+use crate::run::{Ending, Run};
 use crate::source::Sources;
 use crate::trace::{self, Location, Step, text};
-#[cfg(all(feature = "command", target_os = "linux"))]
-pub(crate) use explanation::Explanation;
 
 const NO_DEBUG_INFORMATION: &str = "\
 The trace has no source lines, probably because debug information is off. The profile that you test

@@ -15,7 +15,6 @@
 //! that runs, the default thread is the only candidate.
 
 mod fairness;
-mod run;
 
 use std::mem;
 use std::ops::ControlFlow;
@@ -28,10 +27,10 @@ use crate::models::{self, calm, panics};
 use crate::plan::{Plan, Switch};
 use crate::priorities::{Priorities, Rng};
 use crate::record::{self, Action, Stack, State};
+use crate::run::{Branch, Ending, Length, Prefix, Request, Rules, Run};
 use crate::stopwatch;
 use crate::tasks::{self, WATCHDOG};
 use fairness::Fairness;
-pub(crate) use run::{Branch, Ending, Length, Prefix, Request, Rules, Run};
 
 /// Reading the stopwatch at every step would slow the search down.
 const STEPS_PER_TIMEOUT_CHECK: usize = 1024;
@@ -237,7 +236,6 @@ impl Scheduler {
         Some(ending)
     }
 
-    #[cfg(all(feature = "command", target_os = "linux"))]
     pub(crate) const fn has_reached_limit(&self) -> bool {
         self.run.reached.is_some()
     }

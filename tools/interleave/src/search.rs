@@ -23,23 +23,25 @@
 //! # }
 //! ```
 
-mod failure;
+mod config;
+pub(crate) mod failure;
 mod long;
 pub(crate) mod random;
 pub(crate) mod shrink;
 pub(crate) mod systematic;
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use crate::executor::{Executor, Limit};
+use crate::executor::Executor;
 pub use crate::executor::{Isolate, Scenario};
 pub use crate::plan::InvalidId;
 use crate::record::{Mode, Stack};
+use crate::run::{Ending, Length, Request, Run};
 use crate::schedule::Schedule;
-use crate::scheduler::{Ending, Length, Request, Rules, Run};
 use crate::source::Sources;
 use crate::stopwatch;
+pub use config::{Config, Outcome};
+use config::{EXTENDED_BUDGET, LONG_RUN, MIN_RANDOM_SCHEDULES};
 use random::Random;
 use systematic::Systematic;
 
@@ -49,13 +51,6 @@ const FEW_THREADS: usize = 3;
 /// A systematic search must complete this number of preemptions, or the configured bound if that is
 /// lower, for the outcome to be reported as exhaustive.
 const MIN_PREEMPTIONS: usize = 2;
-
-/// The number of random schedules that a search tries even if that exceeds its budget.
-const MIN_RANDOM_SCHEDULES: usize = 100;
-
-/// The time allowed for reaching [`MIN_RANDOM_SCHEDULES`], and again for shrinking a failure, as a
-/// multiple of the budget.
-const EXTENDED_BUDGET: f64 = 10.0;
 
 /// With many threads, the first random phase ends after this fraction of the budget.
 const FIRST_RANDOM_PHASE_END: f64 = 0.5;
@@ -78,9 +73,6 @@ const MIN_QUEUE_CAPACITY: usize = 1_000;
 /// A search begins by running the default schedule this often.
 pub(crate) const FIRST_RUNS: usize = 2;
 
-/// A scenario is long if its default schedule has more steps than this.
-const LONG_RUN: usize = 30_000;
-
 /// A run is in a livelock if it takes this many times as long as the default schedule, and
 /// [`LIVELOCK_STEPS`] more.
 const LIVELOCK_FACTOR: usize = 20;
@@ -89,104 +81,15 @@ const LIVELOCK_STEPS: usize = 500_000;
 /// The maximum number of schedules that a systematic search queues.
 pub(crate) const MAX_SCHEDULES: usize = 1_000_000;
 
-/// The settings of a search.
-#[derive(Clone, Debug)]
-pub struct Config {
-    /// How long to search. The default is 0.2 s. A slow scenario gets up to ten times as long to
-    /// reach 100 random schedules, and so does shrinking a failure.
-    pub budget: Duration,
-    /// How long one run may take. The default is 2 s. It is checked only at switch points.
-    pub run_timeout: Duration,
-    /// The bound of the systematic search. The default is 3.
-    pub preemptions: usize,
-    /// How long threads that could run may be delayed in one run, so that timeouts up to this length
-    /// can expire before they continue. The default is 1 ms.
-    pub max_delay: Duration,
-    /// Whether to apply the rules of [`holds`](crate::holds): any timeout may expire while other
-    /// threads can still run, `park` may wake spuriously, a thread that never yields is never
-    /// descheduled for free, and all threads must end or become idle.
-    ///
-    /// The default is `false`, which suits tests that were written for real threads. A thread can then
-    /// also be preempted just after an atomic operation, and a run ends when its main thread returns.
-    pub adversarial: bool,
-    /// Runs every schedule in a new process, for a scenario that keeps state between runs.
-    pub isolate: Option<Isolate>,
-}
-
-impl Default for Config {
-    fn default() -> Self {
-        Self {
-            budget: Duration::from_millis(200),
-            run_timeout: Duration::from_secs(2),
-            preemptions: 3,
-            max_delay: Duration::from_millis(1),
-            adversarial: false,
-            isolate: None,
-        }
-    }
-}
-
-impl Config {
-    pub(crate) fn executor(&self, scenario: &Scenario) -> Executor {
-        let rules = Rules {
-            is_adversarial: self.adversarial,
-            max_delay: self.max_delay,
-            timeout: Some(self.run_timeout),
-            length: Length::Unlimited,
-        };
-        Executor { scenario: Arc::clone(scenario), rules, isolate: self.isolate }
-    }
-
-    /// Returns a limit of `runs` runs, with a deadline of `start + budget * budget_factor`.
-    fn limit(&self, start: Duration, budget_factor: f64, runs: usize) -> Limit {
-        let time = Duration::try_from_secs_f64(self.budget.as_secs_f64() * budget_factor);
-        Limit { runs, deadline: time.ok().and_then(|time| start.checked_add(time)) }
-    }
-}
-
-/// The result of a search.
-#[derive(Clone, Debug)]
-#[must_use]
-pub enum Outcome {
-    /// The scenario passed, started no thread and made no other choice.
-    SingleThreaded,
-    /// Every schedule with up to this number of preemptions passed. One that comes just after an
-    /// atomic operation, instead of before the next one, counts as two.
-    Exhaustive {
-        /// How many such schedules there are.
-        schedules: usize,
-        /// The configured bound, or less if the budget did not suffice for that.
-        preemptions: usize,
-    },
-    /// There are too many schedules to try all of them, and a random sample passed.
-    Random {
-        /// The size of the sample.
-        schedules: usize,
-    },
-    /// The scenario is long, so most schedules were cut off. All of them passed until then.
-    Beginning {
-        /// The number of random schedules that were cut off.
-        schedules: usize,
-        /// The number of schedules that ran to the end of the scenario.
-        whole: usize,
-    },
-    /// The scenario fails under this schedule.
-    Failed(Schedule),
-    /// Something looked wrong, but need not be a bug. The text says what.
-    Unclear(String),
-    /// The scenario behaved differently in two runs of the same schedule. The text says how.
-    Nondeterministic(String),
-    /// Not even the beginning of a run ended within [`Config::run_timeout`].
-    TooSlow,
-}
-
 /// Searches for a schedule under which the scenario fails.
 ///
 /// With two or three threads it tries every schedule up to the bound, and random ones afterwards.
 /// With more threads it tries random schedules first. A failure is shrunk to the fewest preemptions
 /// that can be found in time.
 pub fn explore(config: &Config, scenario: &Scenario) -> Outcome {
-    explore_short(config, scenario).unwrap_or_else(|run| follow_up(config, scenario, *run))
+    explore_short(config, scenario)
+        .or_else(|run| follow_up(config, scenario, run))
+        .unwrap_or_else(|run| Outcome::Failed(failure::explain(config, scenario, *run)))
 }
 
 /// Explores a scenario whose runs are short, until one of them needs [`follow_up`].
@@ -231,11 +134,14 @@ pub(crate) fn explore_short(config: &Config, scenario: &Scenario) -> Result<Outc
     }
 }
 
-/// Continues a search that has stopped: explains a failure, or explores a long scenario.
-pub(crate) fn follow_up(config: &Config, scenario: &Scenario, run: Run) -> Outcome {
-    let executor = config.executor(scenario);
-    match &run.ending {
-        Ending::Failed(_) | Ending::Crashed(_) => failure::explain(config, &executor, run),
+/// Continues a search that `run` has stopped. The error is a run that has failed.
+pub(crate) fn follow_up(
+    config: &Config,
+    scenario: &Scenario,
+    run: Box<Run>,
+) -> Result<Outcome, Box<Run>> {
+    Ok(match &run.ending {
+        Ending::Failed(_) | Ending::Crashed(_) => return Err(run),
         Ending::Diverged(stack) => Outcome::Nondeterministic(describe_divergence(stack)),
         Ending::TimedOut if run.threads == 1 && run.choices == 0 => Outcome::TooSlow,
         Ending::TimedOut if matches!(run.reached, Some(Length::MustEndWithin(_))) => Outcome::Unclear(
@@ -243,9 +149,8 @@ pub(crate) fn follow_up(config: &Config, scenario: &Scenario, run: Run) -> Outco
                 .to_owned(),
         ),
         // What remains is a default schedule that was cut off or has timed out.
-        Ending::Passed | Ending::TimedOut => long::explore(config, &executor, &run)
-            .unwrap_or_else(|run| failure::explain(config, &executor, *run)),
-    }
+        Ending::Passed | Ending::TimedOut => long::explore(config, &config.executor(scenario), &run)?,
+    })
 }
 
 /// Says where a run differed from an earlier one with the same schedule.

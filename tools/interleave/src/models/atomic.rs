@@ -18,7 +18,7 @@ use super::{turns, waiters};
 fn step<A, R>(atomic: &A, operation: impl FnOnce(&A) -> R) -> R {
     waiters::step();
     #[cfg(all(feature = "command", target_os = "linux"))]
-    crate::runner::heap::check_access(std::ptr::from_ref(atomic).cast());
+    crate::heap::check_access(std::ptr::from_ref(atomic).cast());
     let result = operation(atomic);
     turns::after_atomic();
     result

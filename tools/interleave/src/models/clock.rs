@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use shuttle::current::context_switches;
 
-use super::turns;
+use super::turns::{self, NOW, time_until};
 use crate::tasks;
 
 /// The time at the start of a scenario. It is not zero, because some code subtracts from `now()`.
@@ -22,13 +22,8 @@ const START: Duration = Duration::from_secs(1 << 25);
 /// written for a real clock expect a later `now()` to be greater, and an elapsed time above zero.
 const TICK: Duration = Duration::from_micros(1);
 
-/// A sleep lasts this much longer than was asked, as on Linux. So threads that start equally long
-/// sleeps a few ticks apart wake together, and can race.
-const SLACK: Duration = Duration::from_micros(50);
-
 #[derive(Default)]
 struct Clock {
-    now: Duration,
     timers: Vec<Timer>,
     /// The step in which a waiting thread last advanced the clock.
     advanced_in: usize,
@@ -46,14 +41,15 @@ thread_local! {
 }
 
 pub(super) fn reset() {
-    CLOCK.set(Clock { now: START, ..Clock::default() });
+    CLOCK.take();
+    NOW.set(START);
 }
 
 /// Advances the clock, and wakes the threads and tasks whose deadlines have come.
 pub fn advance(by: Duration) {
-    let now = CLOCK.with_borrow(|clock| clock.now.saturating_add(by));
+    let now = NOW.get().saturating_add(by);
+    NOW.set(now);
     let due: Vec<_> = CLOCK.with_borrow_mut(|clock| {
-        clock.now = now;
         clock.timers.extract_if(.., |timer| timer.deadline <= now).collect()
     });
     turns::expire(now);
@@ -70,16 +66,6 @@ pub fn pause() {
 
 pub(super) fn is_paused() -> bool {
     CLOCK.with_borrow(|clock| clock.is_paused)
-}
-
-/// Returns how much later than its deadline a sleep ends. Adversarial rules have an exact clock.
-pub(super) const fn slack(is_adversarial: bool) -> Duration {
-    if is_adversarial { Duration::ZERO } else { SLACK }
-}
-
-/// Returns the time that is left until `deadline`, without advancing the clock.
-pub(super) fn time_until(deadline: Duration) -> Duration {
-    CLOCK.with_borrow(|clock| deadline.saturating_sub(clock.now))
 }
 
 /// Blocks until `is_done` returns true or the deadline has come, and returns whether it is done.
@@ -113,9 +99,9 @@ pub(super) fn advance_towards(limit: Instant) {
     let by = CLOCK.with_borrow(|clock| {
         let deadlines = clock.timers.iter().map(|timer| timer.deadline);
         let next = deadlines.chain(turns::next_deadline()).fold(limit.time, Duration::min);
-        next.saturating_sub(clock.now)
+        time_until(next)
     });
-    advance(by.saturating_add(slack(turns::is_adversarial())));
+    advance(by.saturating_add(turns::slack(turns::is_adversarial())));
 }
 
 /// Returns a waker that unparks the current thread.
@@ -147,12 +133,10 @@ impl Instant {
         if tasks::current().is_none() {
             return Self { time: START + FIRST_CALL.elapsed() };
         }
-        CLOCK.with_borrow_mut(|clock| {
-            if !turns::is_adversarial() {
-                clock.now = clock.now.saturating_add(TICK);
-            }
-            Self { time: clock.now }
-        })
+        if !turns::is_adversarial() {
+            NOW.set(NOW.get().saturating_add(TICK));
+        }
+        Self { time: NOW.get() }
     }
 
     /// Returns the time that has passed since this instant.
@@ -187,7 +171,7 @@ impl Instant {
 
     /// Returns whether this instant has come.
     pub(super) fn is_due(self) -> bool {
-        CLOCK.with_borrow(|clock| self.time <= clock.now)
+        self.time <= NOW.get()
     }
 
     /// Wakes `waker` when this instant comes. Does nothing if it has already come.

@@ -18,7 +18,6 @@ pub use std::thread::{Result, available_parallelism};
 
 pub use super::local::{AccessError, LocalKey};
 pub use super::panics::panicking;
-pub use super::scope::{Scope, ScopedJoinHandle, scope};
 
 use super::clock::{Instant, wait_until};
 use super::panics;

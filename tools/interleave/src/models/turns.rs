@@ -13,15 +13,14 @@
 mod candidates;
 mod sleepers;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::mem;
 use std::time::Duration;
 
 use shuttle::scheduler::Task;
 
-use super::clock;
 use crate::record::{Action, Preemption, State, record};
-use crate::scheduler::Rules;
+use crate::run::Rules;
 use crate::tasks;
 pub(crate) use candidates::{Candidates, Point};
 use sleepers::Sleepers;
@@ -38,6 +37,10 @@ const STEP_TIME: Duration = Duration::from_micros(1);
 
 /// Under adversarial rules only yields count, and a sleeper is released after this number of them.
 const MAX_ADVERSARIAL_YIELDS: u32 = 8;
+
+/// A sleep lasts this much longer than was asked, as on Linux. So threads that start equally long
+/// sleeps a few ticks apart wake together, and can race.
+const SLACK: Duration = Duration::from_micros(50);
 
 /// The scheduling state of one thread.
 #[derive(Clone, Default)]
@@ -77,6 +80,18 @@ struct Turns {
 
 thread_local! {
     static TURNS: RefCell<Turns> = RefCell::default();
+    /// The simulated time, which the [`clock`](super::clock) advances.
+    pub(super) static NOW: Cell<Duration> = const { Cell::new(Duration::ZERO) };
+}
+
+/// Returns how much later than its deadline a sleep ends. Adversarial rules have an exact clock.
+pub(super) const fn slack(is_adversarial: bool) -> Duration {
+    if is_adversarial { Duration::ZERO } else { SLACK }
+}
+
+/// Returns the time that is left until `deadline`, without advancing the clock.
+pub(super) fn time_until(deadline: Duration) -> Duration {
+    deadline.saturating_sub(NOW.get())
 }
 
 /// Lets the other threads run until each of them has ended or is blocked.
@@ -248,7 +263,7 @@ pub(crate) fn find_candidates(
             false => Point::Operation,
         };
         turns.sleepers.charge(turns.busy_time(yielder));
-        turns.sleepers.hold_back(&mut turns.ready, clock::slack(turns.is_adversarial));
+        turns.sleepers.hold_back(&mut turns.ready, slack(turns.is_adversarial));
 
         let Candidates { options: threads, free, ready, .. } = candidates;
         threads.clear();
@@ -398,6 +413,6 @@ impl Turns {
     /// Returns how much time must pass for the timeout of `thread` to expire, if it has one.
     fn delay_to_expire(&self, thread: usize) -> Option<Duration> {
         let deadline = self.sleepers.deadline_of(thread)?;
-        Some(clock::time_until(deadline).max(clock::slack(self.is_adversarial)))
+        Some(time_until(deadline).max(slack(self.is_adversarial)))
     }
 }

@@ -10,10 +10,12 @@ use std::ffi::{c_int, c_void};
 use std::{mem, ptr};
 
 use super::process;
-use crate::executor;
+use super::report::end_replay;
 use crate::models::panics;
 use crate::record::{Action, record};
-use crate::scheduler::Ending;
+use crate::run::Ending;
+use crate::schedule::Schedule;
+use crate::{executor, heap};
 
 const SIGNALS: [c_int; 5] =
     [libc::SIGABRT, libc::SIGBUS, libc::SIGFPE, libc::SIGILL, libc::SIGSEGV];
@@ -55,6 +57,21 @@ pub(super) fn end(message: String) -> ! {
     send_run(message)
 }
 
+/// Ends the test as skipped, because it does something that the checker cannot control.
+pub fn skip(reason: &str) -> ! {
+    process::report(&["skipped", reason])
+}
+
+/// Ends a child whose run was stopped in the middle, instead of letting shuttle clean it up.
+///
+/// That would drop the closures of threads that have not started, and such a `Drop` can spin forever
+/// on a lock that a stopped thread holds.
+pub(super) fn end_at_limit() {
+    if let Some(run) = executor::abandon_run(Ending::Passed) {
+        process::finish_child(&process::encode(&run));
+    }
+}
+
 extern "C" fn handle(signal: c_int, info: *mut libc::siginfo_t, _context: *mut c_void) {
     prepare_to_die();
     if signal == libc::SIGABRT
@@ -81,9 +98,13 @@ extern "C" fn handle(signal: c_int, info: *mut libc::siginfo_t, _context: *mut c
 
 fn prepare_to_die() {
     process::announce_result();
-    super::heap::stop();
+    heap::stop();
 }
 
 fn send_run(message: String) -> ! {
-    super::end_with_crash(executor::abandon_run(Ending::Crashed(message)))
+    match executor::abandon_run(Ending::Crashed(message)) {
+        Some(run) if process::is_exploring() => process::finish_child(&process::encode(&run)),
+        Some(run) => end_replay(Schedule::of(run, 1)),
+        None => std::process::abort(),
+    }
 }

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicPtr, Ordering::Relaxed};
 use std::time::Duration;
 use std::{mem, ptr};
 
-use super::skip;
+use super::crash::skip;
 use crate::models::clock::Instant;
 use crate::tasks;
 

@@ -17,21 +17,21 @@ mod kernel;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
-use std::ffi::c_int;
+use std::ffi::{c_int, c_ulong};
 use std::mem;
 use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
-use super::skip;
+use super::crash::skip;
+use crate::models::calm;
 use crate::models::clock::Instant;
+use crate::models::turns::{self, until_others_wait};
 use crate::models::waiters::{Waiters, step};
-use crate::models::{calm, turns};
 use crate::record::{Action, record};
 use crate::schedule::Schedule;
-use crate::{note, tasks, until_others_wait};
-use epoll::{ERR, HUP, OUT};
-use kernel::{Delay, FileId, Kernel, Result, Role};
+use crate::{note, tasks};
+use kernel::{Delay, ERR, FileId, HUP, Kernel, OUT, Result, Role};
 
 /// The longest time for which bytes are delayed. Tests rely on timeouts that are not much longer.
 const MAX_DELAY: Duration = Duration::from_millis(40);
@@ -123,11 +123,19 @@ fn block<T>(
         return with(attempt);
     }
     let key = (libc::SOL_SOCKET, timeout_option);
-    let timeout = with(|kernel| functions::parse_timeout(kernel.files[file].options.get(&key)?));
+    let timeout = with(|kernel| parse_timeout(kernel.files[file].options.get(&key)?));
     let result = wait(file, timeout.map(|timeout| Instant::now() + timeout), |kernel| {
         Some(attempt(kernel)).filter(|result| !matches!(result, Err(libc::EAGAIN)))
     });
     result.unwrap_or(Err(libc::EAGAIN))
+}
+
+/// Converts the `timeval` of a socket option, in which zero means no timeout.
+fn parse_timeout(value: &[u8]) -> Option<Duration> {
+    let ([seconds, microseconds], _) = value.as_chunks() else { return None };
+    let timeout = Duration::from_secs(c_ulong::from_ne_bytes(*seconds))
+        + Duration::from_micros(c_ulong::from_ne_bytes(*microseconds));
+    (!timeout.is_zero()).then_some(timeout)
 }
 
 /// Lets the search pick one of the `options`. The default is to pick none.

@@ -11,7 +11,7 @@
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
-use crate::calm;
+use crate::models::calm::calm;
 use crate::models::clock::Instant;
 use crate::models::waiters::{Waiters, step};
 

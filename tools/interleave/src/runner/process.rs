@@ -15,6 +15,7 @@ use std::process::ExitStatus;
 use std::ptr;
 use std::sync::{Mutex, Once, OnceLock, PoisonError};
 
+use crate::run::Run;
 use crate::search::Config;
 
 /// The exit code of a process that has sent the report. Its parent then exits too.
@@ -142,7 +143,10 @@ pub(super) fn in_child(work: &mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, Str
     if is_blocked {
         // SAFETY: `kill` has no preconditions. The child has not been waited for, so the ID is its own.
         unsafe { libc::kill(child, libc::SIGKILL) };
-        super::skip("it blocks in a system call, as async-std and smol do to wait for I/O");
+        report(&[
+            "skipped",
+            "it blocks in a system call, as async-std and smol do to wait for I/O",
+        ]);
     }
     let mut result = Vec::new();
     reader.read_to_end(&mut result).expect("the pipe can be read");
@@ -152,9 +156,7 @@ pub(super) fn in_child(work: &mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, Str
         exit(REPORTED);
     }
     if status.signal() == Some(libc::SIGPROF) {
-        super::skip(&format!(
-            "it computes or blocks outside the checker for more than {timeout} s"
-        ));
+        report(&["skipped", &format!("it computes outside the checker for more than {timeout} s")]);
     }
 
     let end_marker = result.pop();
@@ -188,6 +190,10 @@ pub(super) fn announce_result() {
     ONCE.call_once(|| write_to_parent(&[0]));
     // SAFETY: `alarm` has no preconditions.
     unsafe { libc::alarm(SEND_SECONDS) };
+}
+
+pub(super) fn encode(run: &Run) -> Vec<u8> {
+    borsh::to_vec(run).expect("writing to a vector does not fail")
 }
 
 /// Ends a child, and makes [`in_child`] return `result` in its parent.

@@ -10,7 +10,8 @@ use std::env;
 use std::num::NonZeroU64;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-use super::{skip, yields};
+use super::crash::skip;
+use super::yields;
 use crate::models::turns;
 use crate::priorities::Rng;
 use crate::record::{Action, record};

@@ -233,5 +233,5 @@ pub fn before_defer(waker: &Waker) {
         }
     });
     // A task that yields in a loop must let other threads run.
-    crate::thread::yield_now();
+    crate::models::thread::yield_now();
 }

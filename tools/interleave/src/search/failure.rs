@@ -5,12 +5,12 @@
 
 use std::time::Duration;
 
+use super::config::{Config, EXTENDED_BUDGET, LONG_RUN};
 use super::shrink::shrink;
-use super::{Config, EXTENDED_BUDGET, LONG_RUN, Outcome};
-use crate::executor::{Executor, Limit};
+use crate::executor::{Executor, Limit, Scenario};
 use crate::record::Mode;
+use crate::run::{Length, Request, Run};
 use crate::schedule::Schedule;
-use crate::scheduler::{Length, Request, Run};
 use crate::stopwatch;
 
 /// The maximum number of schedules in each phase of shrinking.
@@ -25,14 +25,12 @@ const MAX_SHRINK_TIMEOUTS: u32 = 10;
 /// The timeout of a recorded run is this many times as long, because it takes a backtrace per step.
 const RECORDING_SLOWDOWN: u32 = 4;
 
-pub(super) fn explain(config: &Config, executor: &Executor, mut run: Run) -> Outcome {
+pub(crate) fn explain(config: &Config, scenario: &Scenario, mut run: Run) -> Schedule {
     let index = run.index;
-    #[cfg(all(feature = "command", target_os = "linux"))]
-    crate::runner::report_early(&run);
 
     // A run that takes much longer than the failed one has probably missed the failure.
     let length = run.reached.unwrap_or(Length::Beginning(2 * run.steps + LONG_RUN));
-    let mut executor = executor.with_length(length);
+    let mut executor = config.executor(scenario).with_length(length);
     // A run that did not end is too slow to shrink, and leaving out switches can cause a livelock.
     if !run.is_minimal && run.reached.is_none() {
         let limit = shrink_limit(config, &executor, &run);
@@ -52,7 +50,7 @@ pub(super) fn explain(config: &Config, executor: &Executor, mut run: Run) -> Out
     let recorded = executor.run_request(request);
 
     let schedule = Schedule::of(recorded, index).or_else(|| Schedule::of(run, index));
-    Outcome::Failed(schedule.expect("the run has failed"))
+    schedule.expect("the run has failed")
 }
 
 /// Measures how long the failing run takes, and returns a limit that suits it.

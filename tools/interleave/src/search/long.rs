@@ -4,10 +4,10 @@
 //! finds deadlocks, crashes and assertions inside the loop. A few whole runs follow, for the
 //! assertions at the end.
 
+use super::config::{Config, EXTENDED_BUDGET, LONG_RUN, MIN_RANDOM_SCHEDULES, Outcome};
 use super::random::Random;
-use super::{Config, EXTENDED_BUDGET, LONG_RUN, MIN_RANDOM_SCHEDULES, Outcome};
 use crate::executor::{Executor, Limit};
-use crate::scheduler::{Ending, Length, Run};
+use crate::run::{Ending, Length, Run};
 use crate::stopwatch;
 
 /// The numbers of steps after which runs are cut off. The first ones give many schedules, and the

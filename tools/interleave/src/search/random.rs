@@ -5,7 +5,7 @@
 
 use crate::executor::Strategy;
 use crate::plan::{ExtraPoints, Plan, Seed};
-use crate::scheduler::{Request, Run};
+use crate::run::{Request, Run};
 
 /// Successive runs cycle through this many different numbers of demotions.
 const DEMOTION_COUNTS: usize = 4;

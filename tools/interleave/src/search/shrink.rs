@@ -7,7 +7,7 @@ use super::systematic::Systematic;
 use crate::executor::{Executor, Limit};
 use crate::plan::Plan;
 use crate::record::Mode;
-use crate::scheduler::Run;
+use crate::run::Run;
 
 /// First removes the switches that the failure does not need, and then searches systematically for
 /// a failure with even fewer preemptions. `completed` is the number of preemptions up to which every schedule is known to pass.

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 
 use crate::executor::Strategy;
 use crate::plan::{ExtraPoints, Plan, Switch};
-use crate::scheduler::{Branch, Prefix, Request, Run};
+use crate::run::{Branch, Prefix, Request, Run};
 
 /// A schedule that has yet to be run. The order of the fields is the order of the search.
 #[derive(Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

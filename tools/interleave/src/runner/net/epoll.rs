@@ -5,35 +5,9 @@
 
 use std::ffi::c_int;
 
-use super::kernel::{FileId, Kernel};
+use super::kernel::{ERR, End, FileId, HUP, IN, Kernel, OUT, RDHUP, Watch};
 
-pub(super) const IN: u32 = libc::EPOLLIN as u32;
-pub(super) const OUT: u32 = libc::EPOLLOUT as u32;
-pub(super) const ERR: u32 = libc::EPOLLERR as u32;
-pub(super) const HUP: u32 = libc::EPOLLHUP as u32;
-pub(super) const RDHUP: u32 = libc::EPOLLRDHUP as u32;
 const EDGE_TRIGGERED: u32 = libc::EPOLLET as u32;
-
-/// The interest of an epoll in a descriptor.
-pub(super) struct Watch {
-    pub(super) epoll: FileId,
-    pub(super) file: FileId,
-    fd: c_int,
-    interest: libc::epoll_event,
-    is_armed: bool,
-    end: End,
-}
-
-/// What a watch has said about the end of its stream.
-///
-/// Once a reader has heard of the end, the bytes before it can no longer be late. So an end behind
-/// unread bytes is reported one call of `epoll_wait` after them, as if it had come a moment later.
-#[derive(PartialEq)]
-enum End {
-    Unseen,
-    HeldBack,
-    Reported,
-}
 
 impl Kernel {
     /// Replaces the epoll's interest in a descriptor, or removes it.
@@ -59,20 +33,6 @@ impl Kernel {
             self.changed.push(epoll);
         }
         Ok(())
-    }
-
-    /// Tells the threads and epolls that wait for these events of `file` to look at it again.
-    pub(super) fn notify(&mut self, file: FileId, events: u32) {
-        self.changed.push(file);
-        let is_affected = |watch: &mut Watch| {
-            watch.file == file && !watch.is_armed && watch.interest.events & events != 0
-        };
-        // Linux reports events in the order in which they happened, so these move to the end.
-        let affected: Vec<_> = self.watches.extract_if(.., is_affected).collect();
-        for watch in affected {
-            self.changed.push(watch.epoll);
-            self.watches.push(Watch { is_armed: true, ..watch });
-        }
     }
 
     /// Returns up to `max` events for `epoll_wait`.

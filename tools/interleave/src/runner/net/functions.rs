@@ -15,8 +15,8 @@ use libc::{epoll_event, iovec, msghdr, pollfd, sockaddr, socklen_t};
 
 use super::kernel::{FIRST_FD, File, Result, Role};
 use super::{enter, receive, with};
+use crate::runner::crash::skip;
 use crate::runner::interpose::{Pointer, is_in_test, original};
-use crate::runner::skip;
 
 /// Defines functions that run their body if the condition holds, and otherwise call the C library's.
 /// A body returns the function's result, or the value for `errno`.
@@ -186,14 +186,6 @@ fn set_nonblocking(fd: c_int, is_nonblocking: bool) -> Result<c_int> {
 /// Converts a timeout in which a negative number means none.
 fn milliseconds(timeout: c_int) -> Option<Duration> {
     u64::try_from(timeout).ok().map(Duration::from_millis)
-}
-
-/// Converts the `timeval` of a socket option, in which zero means no timeout.
-pub(super) fn parse_timeout(value: &[u8]) -> Option<Duration> {
-    let ([seconds, microseconds], _) = value.as_chunks() else { return None };
-    let timeout = Duration::from_secs(c_ulong::from_ne_bytes(*seconds))
-        + Duration::from_micros(c_ulong::from_ne_bytes(*microseconds));
-    (!timeout.is_zero()).then_some(timeout)
 }
 
 /// Like `slice::from_raw_parts`, but the pointer of an empty slice may be null.

@@ -10,7 +10,6 @@ use std::ffi::c_int;
 use std::mem;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use super::epoll::{ERR, HUP, IN, OUT, RDHUP, Watch};
 use crate::models::clock::Instant;
 
 /// The result of a call, or its `errno`.
@@ -30,6 +29,12 @@ const CAPACITY: usize = 2_500_000;
 
 /// The same for a connection on which the size of a buffer has been set, usually to a small one.
 const SMALL_CAPACITY: usize = 65_536;
+
+pub(super) const IN: u32 = libc::EPOLLIN as u32;
+pub(super) const OUT: u32 = libc::EPOLLOUT as u32;
+pub(super) const ERR: u32 = libc::EPOLLERR as u32;
+pub(super) const HUP: u32 = libc::EPOLLHUP as u32;
+pub(super) const RDHUP: u32 = libc::EPOLLRDHUP as u32;
 
 /// The state of one run. Descriptors and files are not reused.
 #[derive(Default)]
@@ -86,6 +91,27 @@ impl File {
     fn is_set(&self, level: c_int, name: c_int) -> bool {
         self.options.get(&(level, name)).is_some_and(|value| value.iter().any(|byte| *byte != 0))
     }
+}
+
+/// The interest of an epoll in a descriptor.
+pub(super) struct Watch {
+    pub(super) epoll: FileId,
+    pub(super) file: FileId,
+    pub(super) fd: c_int,
+    pub(super) interest: libc::epoll_event,
+    pub(super) is_armed: bool,
+    pub(super) end: End,
+}
+
+/// What a watch has said about the end of its stream.
+///
+/// Once a reader has heard of the end, the bytes before it can no longer be late. So an end behind
+/// unread bytes is reported one call of `epoll_wait` after them, as if it had come a moment later.
+#[derive(PartialEq)]
+pub(super) enum End {
+    Unseen,
+    HeldBack,
+    Reported,
 }
 
 /// The limits of a delayed delivery.
@@ -152,6 +178,20 @@ impl Kernel {
         {
             self.files[peer].inbox.extend(unsent);
             self.notify(peer, IN);
+        }
+    }
+
+    /// Tells the threads and epolls that wait for these events of `file` to look at it again.
+    pub(super) fn notify(&mut self, file: FileId, events: u32) {
+        self.changed.push(file);
+        let is_affected = |watch: &mut Watch| {
+            watch.file == file && !watch.is_armed && watch.interest.events & events != 0
+        };
+        // Linux reports events in the order in which they happened, so these move to the end.
+        let affected: Vec<_> = self.watches.extract_if(.., is_affected).collect();
+        for watch in affected {
+            self.changed.push(watch.epoll);
+            self.watches.push(Watch { is_armed: true, ..watch });
         }
     }
 

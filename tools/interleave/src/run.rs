@@ -47,7 +47,7 @@ pub(crate) struct Request {
 pub(crate) struct Prefix {
     pub(crate) steps: usize,
     /// A hash of the candidates at all of these steps.
-    pub(super) fingerprint: u64,
+    pub(crate) fingerprint: u64,
 }
 
 /// A choice that a run could have made instead.

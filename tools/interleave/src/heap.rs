@@ -12,7 +12,6 @@ use std::ffi::c_void;
 use std::sync::{Mutex, MutexGuard};
 use std::{ptr, slice};
 
-use super::crash;
 use crate::tasks;
 
 /// What freed memory is filled with. As a `bool` it acts as false, and as a pointer it is invalid.
@@ -28,9 +27,12 @@ const MAX_BLOCK_SIZE: usize = 16 * 1024;
 static QUARANTINE: Mutex<VecDeque<Block>> = Mutex::new(VecDeque::new());
 
 thread_local! {
-    /// Whether this OS thread runs tests.
-    static IS_WATCHED: Cell<bool> = const { Cell::new(false) };
+    /// This is set while the OS thread runs tests.
+    static ON_ERROR: Cell<Option<OnError>> = const { Cell::new(None) };
 }
+
+/// A function that ends the run and its process with this message.
+type OnError = fn(String) -> !;
 
 unsafe extern "C" {
     fn __libc_free(pointer: *mut c_void);
@@ -62,14 +64,14 @@ impl Block {
 }
 
 /// Starts a run. What an earlier one has left is not this run's fault.
-pub(super) fn reset() {
+pub(crate) fn reset(on_error: OnError) {
     release_all();
     quarantine().reserve_exact(QUARANTINE_LENGTH);
-    IS_WATCHED.set(true);
+    ON_ERROR.set(Some(on_error));
 }
 
 /// Ends the run with a failure if freed memory was written to.
-pub(super) fn check_writes() {
+pub(crate) fn check_writes() {
     if release_all() {
         report_write();
     }
@@ -81,17 +83,17 @@ pub(crate) fn check_access(atomic: *const u8) {
     // SAFETY: the aligned word is in the same page as the atomic, and no other thread is running.
     let is_poisoned = unsafe { word.cast::<[u8; 8]>().read_volatile() } == POISON.to_ne_bytes();
     if is_poisoned && is_in_quarantine(atomic.addr()) {
-        crash::end("use after free: this atomic is in memory that has been freed".to_owned());
+        fail("use after free: this atomic is in memory that has been freed");
     }
 }
 
 /// Stops poisoning memory, because the process is about to report a crash.
-pub(super) fn stop() {
-    IS_WATCHED.set(false);
+pub(crate) fn stop() {
+    ON_ERROR.set(None);
 }
 
 /// Returns whether a message shows the value of freed memory, as that of a misaligned pointer does.
-pub(super) fn mentions_poison(message: &str) -> bool {
+pub(crate) fn mentions_poison(message: &str) -> bool {
     let digits = format!("{POISON:x}");
     message.contains(&digits[..digits.len() / 2]) || message.contains(&POISON.to_string())
 }
@@ -107,7 +109,7 @@ unsafe extern "C" fn free(pointer: *mut c_void) {
     // SAFETY: the block is allocated, at least one word long, and given up by the caller.
     let words = unsafe { &mut *block.words() };
     if words[0] == POISON && is_in_quarantine(block.address) {
-        crash::end("double free: this memory has already been freed".to_owned());
+        fail("double free: this memory has already been freed");
     }
     words.fill(POISON);
 
@@ -144,7 +146,7 @@ unsafe extern "C" fn realloc(pointer: *mut c_void, size: usize) -> *mut c_void {
 ///
 /// `pointer` must be null or come from `malloc`.
 unsafe fn watched_block(pointer: *mut c_void) -> Option<Block> {
-    if pointer.is_null() || !IS_WATCHED.get() || tasks::current().is_none() {
+    if pointer.is_null() || ON_ERROR.get().is_none() || tasks::current().is_none() {
         return None;
     }
     // SAFETY: the caller vouches for the pointer.
@@ -172,5 +174,10 @@ fn release_all() -> bool {
 }
 
 fn report_write() -> ! {
-    crash::end("use after free: at some earlier step, freed memory was written to".to_owned())
+    fail("use after free: at some earlier step, freed memory was written to")
+}
+
+fn fail(message: &str) -> ! {
+    let on_error = ON_ERROR.get().expect("memory is poisoned only while a test runs");
+    on_error(message.to_owned())
 }
