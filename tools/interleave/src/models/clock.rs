@@ -139,6 +139,11 @@ impl Instant {
         Self { time: NOW.get() }
     }
 
+    /// Returns the deadline for a timeout. Unlike `+`, this does not panic if it is too long.
+    pub(crate) fn after(timeout: Duration) -> Self {
+        Self { time: Self::now().time.saturating_add(timeout) }
+    }
+
     /// Returns the time that has passed since this instant.
     pub fn elapsed(&self) -> Duration {
         Self::now().saturating_duration_since(*self)
@@ -161,7 +166,9 @@ impl Instant {
 
     /// Returns a later instant, or `None` on overflow.
     pub fn checked_add(&self, duration: Duration) -> Option<Self> {
-        self.time.checked_add(duration).map(|time| Self { time })
+        let time = self.time.checked_add(duration)?;
+        // On Linux, std stores the seconds in an `i64`.
+        i64::try_from(time.as_secs()).is_ok().then_some(Self { time })
     }
 
     /// Returns an earlier instant, or `None` on overflow.
@@ -186,7 +193,7 @@ impl Add<Duration> for Instant {
     type Output = Self;
 
     fn add(self, duration: Duration) -> Self {
-        Self { time: self.time.saturating_add(duration) }
+        self.checked_add(duration).expect("overflow when adding duration to instant")
     }
 }
 

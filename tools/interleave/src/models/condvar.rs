@@ -3,12 +3,16 @@
 //! A wait without a timeout uses the `Condvar` of the `shuttle` crate, which runs the threads. That one
 //! knows no time, so a thread with a timeout instead adds itself to a list and waits on the simulated
 //! clock. Notifying it removes it from the list.
+//!
+//! `notify_one` may wake any waiter. The schedule chooses between those without a timeout and each
+//! one in the list. Among the former, shuttle wakes the one that is scheduled first.
 
 use std::mem;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{LockResult, PoisonError};
 use std::time::Duration;
 
+use super::calm::{calm, is_calm};
 use super::clock::{Instant, wait_until};
 use super::locks::MutexGuard;
 use super::sync::WaitTimeoutResult;
@@ -17,7 +21,7 @@ use super::turns;
 use crate::record::{Action, record};
 use crate::tasks;
 
-/// The checker's [`std::sync::Condvar`]. `notify_one` prefers a thread that waits without a timeout.
+/// The checker's [`std::sync::Condvar`]. Unlike that, it never wakes spuriously.
 #[derive(Debug, Default)]
 pub struct Condvar {
     untimed: shuttle::sync::Condvar,
@@ -44,9 +48,20 @@ impl Condvar {
     pub fn wait<'a, T>(&self, mut guard: MutexGuard<'a, T>) -> LockResult<MutexGuard<'a, T>> {
         let mutex = guard.mutex;
         let inner = guard.guard.take().expect("it is locked");
+        // Shuttle has a switch point before it registers the waiter, where the count is too high.
+        // That would take a notification from a thread with a timeout, so the switch comes earlier.
+        let has_rivals = !self.timed().is_empty();
+        let mut was_preemptible = None;
+        if has_rivals {
+            turns::switch_point();
+            was_preemptible = Some(turns::set_preemptible(false));
+        }
         self.untimed_count.fetch_add(1, Relaxed);
         record(Action::Unlocks(mutex.address()));
         let inner = idle(|| self.untimed.wait(inner));
+        if let Some(was_preemptible) = was_preemptible {
+            turns::set_preemptible(was_preemptible);
+        }
         mutex.guard(inner.unwrap_or_else(PoisonError::into_inner))
     }
 
@@ -76,7 +91,7 @@ impl Condvar {
         mut guard: MutexGuard<'a, T>,
         timeout: Duration,
     ) -> LockResult<(MutexGuard<'a, T>, WaitTimeoutResult)> {
-        let deadline = Instant::now() + timeout;
+        let deadline = Instant::after(timeout);
         let mutex = guard.mutex;
         let me = tasks::me();
 
@@ -103,7 +118,7 @@ impl Condvar {
         timeout: Duration,
         mut condition: impl FnMut(&mut T) -> bool,
     ) -> LockResult<(MutexGuard<'a, T>, WaitTimeoutResult)> {
-        let deadline = Instant::now() + timeout;
+        let deadline = Instant::after(timeout);
         loop {
             if !condition(&mut guard) {
                 return Ok((guard, WaitTimeoutResult::NOT_TIMED_OUT));
@@ -122,13 +137,23 @@ impl Condvar {
 
     /// Wakes one waiting thread.
     pub fn notify_one(&self) {
-        self.untimed.notify_one();
-        let mut timed = self.timed();
-        if self.untimed_count.load(Relaxed) > 0 {
-            self.untimed_count.fetch_sub(1, Relaxed);
-        } else if !timed.is_empty() {
-            let oldest = timed.remove(0);
-            turns::wake(oldest);
+        turns::switch_point();
+        // In this list, `None` stands for all threads without a timeout.
+        let mut waiters: Vec<_> = self.timed().iter().copied().map(Some).collect();
+        if self.untimed_count.load(Relaxed) > 0 || waiters.is_empty() {
+            waiters.insert(0, None);
+        }
+        let index = if waiters.len() > 1 && !is_calm() { turns::choose(waiters.len()) } else { 0 };
+        if index > 0 {
+            record(Action::Deviation("notify_one wakes another waiter, one with a timeout".into()));
+        }
+
+        if let Some(chosen) = waiters[index] {
+            self.timed().retain(|thread| *thread != chosen);
+            turns::wake(chosen);
+        } else {
+            calm(|| self.untimed.notify_one()); // No thread is preempted inside `calm`.
+            self.untimed_count.store(self.untimed_count.load(Relaxed).saturating_sub(1), Relaxed);
         }
     }
 

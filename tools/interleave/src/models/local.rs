@@ -5,10 +5,11 @@
 //! the rest of std's API. Methods without documentation behave like their originals.
 
 use std::cell::{Cell, RefCell};
-use std::fmt;
 use std::marker::PhantomData;
+use std::{fmt, mem};
 
 pub use shuttle::thread::AccessError;
+use shuttle_engine::thread_support::DestroyedLastKey;
 
 use crate::tasks;
 
@@ -29,12 +30,16 @@ macro_rules! thread_local {
 /// The checker's [`std::thread::LocalKey`].
 pub struct LocalKey<T: 'static> {
     inner: shuttle::thread::LocalKey<T>,
+    /// The key for a type without a destructor. Std never destroys such a value, so the destructors
+    /// of other thread-locals may use it.
+    plain: DestroyedLastKey<T>,
 }
 
 impl<T> LocalKey<T> {
     #[doc(hidden)]
     pub const fn new(init: fn() -> T) -> Self {
-        Self { inner: shuttle::thread::LocalKey { init, _p: PhantomData } }
+        let inner = shuttle::thread::LocalKey { init, _p: PhantomData };
+        Self { inner, plain: DestroyedLastKey::new(init) }
     }
 
     pub fn with<R>(&'static self, read: impl FnOnce(&T) -> R) -> R {
@@ -49,7 +54,7 @@ impl<T> LocalKey<T> {
             return Ok(read(&value));
         }
         tasks::assert_in_scenario();
-        self.inner.try_with(read)
+        if mem::needs_drop::<T>() { self.inner.try_with(read) } else { self.plain.try_with(read) }
     }
 }
 

@@ -134,7 +134,7 @@ pub fn park() {
 /// Blocks until the thread is unparked or the timeout has expired.
 pub fn park_timeout(time: Duration) {
     let is_unparked = || UNPARKED.with_borrow(|unparked| unparked.contains(&me()));
-    let was_unparked = idle(|| wait_until(Instant::now() + time, is_unparked));
+    let was_unparked = idle(|| wait_until(Instant::after(time), is_unparked));
     if was_unparked {
         park(); // Consumes the token without blocking.
     }
@@ -142,7 +142,7 @@ pub fn park_timeout(time: Duration) {
 
 /// Blocks until the simulated clock has advanced by `time`.
 pub fn sleep(time: Duration) {
-    idle(|| wait_until(Instant::now() + time, || false));
+    idle(|| wait_until(Instant::after(time), || false));
 }
 
 /// Sleeps for a number of milliseconds. Std has deprecated this, but older crates still use it.

@@ -49,7 +49,7 @@ pub async fn sleep_until(deadline: Instant) {
 
 /// Waits until `time` has passed. As in tokio, it counts from the call, not from the first poll.
 pub fn sleep(time: Duration) -> impl Future<Output = ()> {
-    sleep_until(Instant::now() + time)
+    sleep_until(Instant::after(time))
 }
 
 /// Runs a future until it completes or the deadline has come.
@@ -79,7 +79,7 @@ pub fn timeout<F: Future>(
     time: Duration,
     future: F,
 ) -> impl Future<Output = Result<F::Output, error::Elapsed>> {
-    timeout_at(Instant::now() + time, future)
+    timeout_at(Instant::after(time), future)
 }
 
 /// The error types, at the same path as in tokio.

@@ -143,7 +143,6 @@ pub(super) fn after_atomic() {
 }
 
 /// Allows or forbids preempting the current thread, and returns the previous setting.
-#[cfg(all(feature = "command", target_os = "linux"))]
 pub(crate) fn set_preemptible(is_preemptible: bool) -> bool {
     // The tasks of a run that was ended early are dropped outside of any thread.
     let Some(thread) = tasks::current() else { return true };
@@ -156,9 +155,11 @@ pub(crate) fn set_preemptible(is_preemptible: bool) -> bool {
 }
 
 /// Returns a number below `count` that is part of the schedule. Any but 0 counts as a preemption.
-#[cfg(all(feature = "command", target_os = "linux"))]
 pub(crate) fn choose(count: usize) -> usize {
-    TURNS.with_borrow_mut(|turns| turns.value_count = Some(count));
+    TURNS.with_borrow_mut(|turns| {
+        turns.value_count = Some(count);
+        turns.chosen_value = 0; // The scheduler is not asked while a run is being cleaned up.
+    });
     switch_point();
     TURNS.with_borrow(|turns| turns.chosen_value)
 }

@@ -416,3 +416,55 @@ fn a_once_lock_may_be_empty_after_the_last_operation_of_its_initializer() {
 
     assert_eq!(schedule.message(), "it is still empty");
 }
+
+/// Two kinds of waiter share the condition variable, and the one with a timeout keeps waiting.
+#[test]
+fn notify_one_can_wake_a_waiter_with_a_timeout_instead_of_one_without() {
+    let schedule = fails(|| {
+        let flag = Flag::shared();
+        let theirs = Arc::clone(&flag);
+        thread::spawn(move || {
+            let guard = theirs.is_set.lock().unwrap();
+            drop(theirs.changed.wait_timeout(guard, SECOND));
+        });
+        let theirs = Arc::clone(&flag);
+        let waiter = thread::spawn(move || {
+            drop(theirs.changed.wait_while(theirs.is_set.lock().unwrap(), |is_set| !*is_set));
+        });
+        until_others_wait();
+
+        *flag.is_set.lock().unwrap() = true;
+        flag.changed.notify_one();
+        waiter.join().unwrap();
+    });
+
+    assert!(schedule.message().starts_with("deadlock"), "{schedule}");
+}
+
+#[test]
+fn the_destructor_of_a_thread_local_can_use_one_that_has_none() {
+    struct Anchor;
+    impl Drop for Anchor {
+        fn drop(&mut self) {
+            COUNT.set(0);
+        }
+    }
+    interleave::thread_local! {
+        static COUNT: std::cell::Cell<u32> = const { std::cell::Cell::new(0) };
+        static ANCHOR: Anchor = const { Anchor };
+    }
+
+    holds(0, || {
+        let body = || {
+            COUNT.set(1);
+            ANCHOR.with(|_| ());
+        };
+        thread::spawn(body).join().unwrap();
+    });
+}
+
+#[test]
+fn an_instant_that_overflows_panics_as_in_std() {
+    let schedule = fails(|| _ = Instant::now() + Duration::MAX);
+    assert_eq!(schedule.message(), "overflow when adding duration to instant");
+}
