@@ -51,6 +51,7 @@ const REFERENCE: &[&str] = &[
     "docs/origin.md",
     "docs/skill/concurrency-cookbook/SKILL.md",
     "CONTRIBUTING.md",
+    "tools/interleave/library.md",
     "tools/mutator/README.md",
     "docs/ARCHITECTURE.md",
     "CHANGELOG.md",

@@ -18,10 +18,12 @@ Runs your tests under many thread schedules, and shows the schedule that breaks 
 Usage: cargo interleave test [OPTIONS] [FILTER] [-- TEST_OPTIONS]
        cargo interleave replay TEST SCHEDULE [OPTIONS]
 
-  test      Explores each test for the budget, 0.2 s of CPU time by default
+  test      Explores each test, and prints what was explored
   replay    Runs one schedule again and shows the test's output, for dbg! or a debugger
 
-  --budget SECONDS      The CPU time for each test
+  --budget SECONDS      The CPU time for each of a test's two searches. The default is 0.2,
+                        and a small test that makes calls race deserves a few seconds
+  --seed NUMBER         Selects other random schedules. The default is 0
   --max-delay SECONDS   How long a thread may be held up, so that sleeps and timeouts
                         up to this length can end first. The default is 0.001
   --multi-thread        Gives two workers to tests on tokio's current_thread runtime
@@ -29,7 +31,10 @@ Usage: cargo interleave test [OPTIONS] [FILTER] [-- TEST_OPTIONS]
 The other OPTIONS, FILTER and TEST_OPTIONS are those of `cargo test`. A failing test prints
 its `replay` command.
 
-Not covered: memory orderings weaker than SeqCst, and doctests.";
+The exit status is not zero if a test fails or is unclear, or if tests were skipped and none
+was explored. A test may write files only under std::env::temp_dir(), which is empty in each run.
+
+Not covered: races inside Arc, C code or files, orderings weaker than SeqCst, and doctests.";
 
 /// The variable that passes the option `--max-delay` on to the tests.
 pub(crate) const MAX_DELAY: &str = "INTERLEAVE_MAX_DELAY";
@@ -49,6 +54,7 @@ pub(crate) struct Args {
     pub(crate) mode: Mode,
     /// How long each test is explored.
     pub(crate) budget: Duration,
+    pub(crate) seed: usize,
     /// The value of `--max-delay`, in seconds.
     pub(crate) max_delay: Option<String>,
     pub(crate) multi_thread: bool,
@@ -70,22 +76,13 @@ pub(crate) enum Mode {
     Replay { test: String, schedule: String },
 }
 
-impl Mode {
-    /// Returns the name of the test, if the mode runs a single one.
-    pub(crate) fn only_test(&self) -> Option<&str> {
-        match self {
-            Self::Test => None,
-            Self::Replay { test, .. } => Some(test),
-        }
-    }
-}
-
 impl Args {
     /// Parses the words that follow `cargo interleave`.
     pub(crate) fn parse(words: &[String]) -> Result<Self> {
         let mut args = Self {
             mode: Mode::Test,
             budget: DEFAULT_BUDGET,
+            seed: 0,
             max_delay: None,
             multi_thread: false,
             target_dir: None,
@@ -111,6 +108,9 @@ impl Args {
                 "--max-delay" => {
                     let seconds = parse_seconds(name, &value()?)?.as_secs_f64();
                     args.max_delay = Some(seconds.to_string());
+                }
+                "--seed" => {
+                    args.seed = value()?.parse().context("`--seed` needs a whole number")?;
                 }
                 "--multi-thread" => args.multi_thread = true,
                 "--target-dir" => args.target_dir = Some(value()?),

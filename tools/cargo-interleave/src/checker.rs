@@ -62,9 +62,6 @@ impl Checker {
         for (name, text) in SOURCES {
             write_if_changed(&checker.directory.join(name), text)?;
         }
-        // The library includes its README as documentation, so the file must exist. It can be
-        // empty.
-        write_if_changed(&checker.directory.join("README.md"), "")?;
         let mut cargo = tool("CARGO", "cargo");
         cargo.args(["rustc", "--profile=checker", "--target", target]);
         cargo.arg("--message-format=json-render-diagnostics");
@@ -110,7 +107,7 @@ impl Checker {
         self.export(&mut cargo);
 
         let printed = output(&mut cargo).context("a trivial test fails")?;
-        ensure!(printed.contains("skipped: it writes files"), "a trivial test prints:\n{printed}");
+        ensure!(printed.contains("skipped: it writes to"), "a trivial test prints:\n{printed}");
         Ok(())
     }
 

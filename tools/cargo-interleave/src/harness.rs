@@ -1,9 +1,11 @@
 //! Runs the tests of one binary, each in a process of its own, and prints the results.
 //!
 //! In each of those processes, `interleave::runner` explores the test's schedules and writes a
-//! report to stderr. The *budget* is the CPU time that it normally spends on one test.
+//! report to stderr. The *budget* is the CPU time that it normally spends on each of
+//! its two searches.
 
 use std::fs::File;
+use std::hash::{BuildHasher as _, RandomState};
 use std::io::Write as _;
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
@@ -15,7 +17,7 @@ use std::{env, fs, thread};
 use anyhow::{Context as _, Result, bail, ensure};
 
 use crate::args::{Args, MAX_DELAY, Mode, quote};
-use crate::report::{Report, Summary, plural};
+use crate::report::{Coverage, Report, Summary, plural};
 use crate::tokio::MULTI_THREAD;
 use crate::{ARGS, FAILED, STATUS, status_byte, watchdog, wrapper};
 
@@ -46,7 +48,7 @@ pub(crate) fn run(words: &[String]) -> Result<ExitCode> {
     match (&args.mode, skip_reason) {
         (Mode::Test, Some(reason)) => {
             println!("skipped all tests of {}: {reason}\n", binary.crate_name);
-            Ok(ExitCode::SUCCESS)
+            record_status(Coverage::Skipped as u8)
         }
         (Mode::Test, None) if args.test_options.iter().any(|arg| arg == "--list") => {
             print!("{}", binary.list_as_text(&args.test_options)?);
@@ -60,7 +62,7 @@ pub(crate) fn run(words: &[String]) -> Result<ExitCode> {
     }
 }
 
-/// Appends the exit status of `replay` to the [`STATUS`] file, which the parent
+/// Appends a byte to the [`STATUS`] file, which the parent
 /// `cargo interleave` process reads. Returns success, so that cargo prints no error of its own.
 fn record_status(status: u8) -> Result<ExitCode> {
     let mut file = File::options().create(true).append(true).open(env::var(STATUS)?)?;
@@ -119,15 +121,19 @@ impl Binary {
     }
 
     /// Returns the command that runs one test.
-    fn command(&self, name: &str) -> Command {
+    fn command(&self, name: &str, folder: &TemporaryFolder) -> Command {
         let mut command = Command::new(&self.path);
         command.args(["--exact", name, "--include-ignored", "--nocapture", "--quiet"]);
+        command.env("TMPDIR", &folder.0);
         command
     }
 
     /// Explores one test in a process of its own, and returns what that process reports.
-    fn explore(&self, name: &str, budget: Duration) -> Result<Report> {
-        let mut command = self.command(name);
+    fn explore(&self, name: &str, args: &Args) -> Result<Report> {
+        let budget = args.budget;
+        let folder = TemporaryFolder::new()?;
+        let mut command = self.command(name, &folder);
+        command.env("INTERLEAVE_SEED", args.seed.to_string());
         let run_timeout = budget.saturating_mul(MAX_BUDGETS);
         command.env("INTERLEAVE_BUDGET", budget.as_secs_f64().to_string());
         command.env("INTERLEAVE_RUN_TIMEOUT", run_timeout.as_secs_f64().to_string());
@@ -140,13 +146,38 @@ impl Binary {
         };
         let report = Report::parse(&String::from_utf8_lossy(&output.stderr));
         let status = output.status;
-        Ok(report.unwrap_or(Report::Skipped(format!("it ran without the checker ({status})"))))
+        Ok(match report {
+            Some(report) => report,
+            None if status.success() => Report::Skipped("it ran without the checker".to_owned()),
+            None => Report::Unclear(format!("its process ended without a result ({status})")),
+        })
+    }
+}
+
+/// The temporary folder of one test. Dropping it removes what the test has left there.
+struct TemporaryFolder(PathBuf);
+
+impl TemporaryFolder {
+    fn new() -> Result<Self> {
+        let random = RandomState::new().hash_one(());
+        let path = env::temp_dir().join(format!("interleave-{:08x}", random as u32));
+        fs::create_dir(&path).with_context(|| format!("cannot create {}", path.display()))?;
+        Ok(Self(path))
+    }
+}
+
+impl Drop for TemporaryFolder {
+    fn drop(&mut self) {
+        if let Err(error) = fs::remove_dir_all(&self.0) {
+            eprintln!("warning: cannot remove {}: {error}", self.0.display());
+        }
     }
 }
 
 /// Runs a test under one schedule, and returns its exit status.
 fn replay(binary: &Binary, name: &str, schedule: &str) -> Result<u8> {
-    let status = binary.command(name).env("INTERLEAVE_REPLAY", schedule).status()?;
+    let folder = TemporaryFolder::new()?;
+    let status = binary.command(name, &folder).env("INTERLEAVE_REPLAY", schedule).status()?;
 
     let path = quote(&binary.path.to_string_lossy());
     let setting = |variable| Some(format!("{variable}={} ", env::var(variable).ok()?));
@@ -177,7 +208,10 @@ fn explore_all(binary: &Binary, args: &Args) -> Result<ExitCode> {
     if let Some(advice) = summary.advice(args.budget) {
         println!("{advice}\n");
     }
-    Ok(if summary.failed == 0 { ExitCode::SUCCESS } else { ExitCode::from(FAILED) })
+    if summary.failed > 0 {
+        return Ok(ExitCode::from(FAILED));
+    }
+    record_status(summary.coverage() as u8)
 }
 
 /// Lets worker threads explore the tests, while this thread counts and prints their results.
@@ -197,7 +231,7 @@ fn explore_in_parallel(
             let sender = sender.clone();
             scope.spawn(move || {
                 while let Some(name) = next_test() {
-                    _ = sender.send((name, binary.explore(name, args.budget)));
+                    _ = sender.send((name, binary.explore(name, args)));
                 }
             });
         }

@@ -22,6 +22,7 @@ use serde_json::{Value, json};
 
 use args::{Args, Mode, USAGE};
 use checker::Checker;
+use report::{Coverage, SCOPE};
 
 /// The first argument when cargo calls this program to run a test binary.
 const RUN_TESTS: &str = "run-tests";
@@ -29,8 +30,9 @@ const RUN_TESTS: &str = "run-tests";
 /// The variable that passes the user's arguments on to the harness, as a JSON array.
 const ARGS: &str = "INTERLEAVE_ARGS";
 
-/// The variable that names the file to which the harness writes the exit status of `replay`.
-/// If the harness exited with that status, cargo would print advice that does not apply.
+/// The variable that names the file to which the harness appends a byte for each test binary: the
+/// exit status of `replay`, or its [`Coverage`]. If the harness exited with those, cargo would stop
+/// or print advice that does not apply.
 const STATUS: &str = "INTERLEAVE_STATUS";
 
 /// The variable that names the folder for traces and schedules that are too long to print.
@@ -87,12 +89,10 @@ fn run_cargo_test(words: &[String]) -> Result<ExitCode> {
     );
     let scratch = scratch_directory(&args)?;
     let program = env::current_exe()?;
-    let status_file = scratch.join(format!("status-{}", process::id()));
 
     let mut cargo = tool("CARGO", "cargo");
     cargo.arg("test").args(args.cargo_words());
     use_as_test_runner(&mut cargo, &program, &scratch, &target, words);
-    cargo.env(STATUS, &status_file);
     if args.multi_thread {
         cargo.env(tokio::MULTI_THREAD, "1");
     }
@@ -105,12 +105,12 @@ fn run_cargo_test(words: &[String]) -> Result<ExitCode> {
 
     Checker::build(&scratch, &target, &args)?.export(&mut cargo);
     use_as_rustc_wrapper(&mut cargo, &program, &scratch, &target);
-    if args.mode.only_test().is_some() && !args.has("--quiet") && !args.has("-q") {
+    if matches!(args.mode, Mode::Replay { .. }) && !args.has("--quiet") && !args.has("-q") {
         cargo.arg("--quiet");
     }
 
     let status = cargo.status().context("cannot run cargo")?;
-    final_exit_code(&args.mode, status, &status_file)
+    final_exit_code(&args.mode, status, &status_file(&scratch))
 }
 
 /// Makes `cargo` run every test binary through `program`, which then follows the command `words`.
@@ -123,7 +123,11 @@ fn use_as_test_runner(
 ) {
     cargo.arg(format!("--config=target.{target}.runner={}", json!([program, RUN_TESTS])));
     cargo.env(ARGS, json!(words).to_string());
-    cargo.env(FAILURES, scratch.join("failures"));
+    cargo.env(FAILURES, scratch.join("failures")).env(STATUS, status_file(scratch));
+}
+
+fn status_file(scratch: &Path) -> PathBuf {
+    scratch.join(format!("status-{}", process::id()))
 }
 
 /// Makes `cargo` compile every crate through `program`, into a target directory of its own.
@@ -148,14 +152,23 @@ fn final_exit_code(
     let statuses = fs::read(status_file).unwrap_or_default();
     _ = fs::remove_file(status_file);
 
-    match mode.only_test() {
-        Some(test) if cargo_status.success() => {
-            // Several binaries can have a test with this name, and each adds one byte.
-            let worst = statuses.into_iter().max();
-            worst.map(ExitCode::from).with_context(|| format!("there is no test `{test}`"))
-        }
-        _ => Ok(exit_code(cargo_status)),
+    if !cargo_status.success() {
+        return Ok(exit_code(cargo_status));
     }
+    if let Mode::Replay { test, .. } = mode {
+        // Several binaries can have a test with this name.
+        let worst = statuses.into_iter().max();
+        return worst.map(ExitCode::from).with_context(|| format!("there is no test `{test}`"));
+    }
+
+    let has = |coverage: Coverage| statuses.contains(&(coverage as u8));
+    ensure!(!has(Coverage::Unclear), "the result of some tests is unclear");
+    if has(Coverage::Explored) {
+        println!("{SCOPE}");
+    } else {
+        ensure!(!has(Coverage::Skipped), "tests were skipped, and none was explored");
+    }
+    Ok(ExitCode::SUCCESS)
 }
 
 /// Creates and returns `target/interleave`, which holds everything that this program writes.

@@ -24,6 +24,11 @@ const MANY_TESTS: usize = 3;
 /// A schedule with a longer ID is written to a file.
 const MAX_ID_LENGTH: usize = 60;
 
+/// What a run in which no test has failed prints last.
+pub(crate) const SCOPE: &str = "\
+Schedules differ only at switch points: locks, atomics, channels, timers and sockets.
+Races inside `Arc`, C code or files, and orderings weaker than SeqCst, were not explored.";
+
 /// What the checker found out about one test.
 pub(crate) enum Report {
     /// The test uses one thread, so there is nothing to explore.
@@ -47,7 +52,7 @@ pub(crate) enum Report {
     },
     /// Not even its beginning ends in time.
     TooSlow,
-    /// Something looked wrong, but need not be a bug.
+    /// It has neither passed nor failed, but something looked wrong.
     Unclear(String),
     /// It cannot be explored, for this reason.
     Skipped(String),
@@ -108,11 +113,12 @@ impl Report {
         Some(match self {
             Self::SingleThreaded | Self::CurrentThread => return None,
             Self::Exhaustive { schedules: 1, .. } => {
-                "ok      the only possible schedule".to_owned()
+                "ok      1 schedule: no switch point offered a choice".to_owned()
             }
             Self::Exhaustive { schedules, preemptions } => {
                 let schedules = plural(*schedules, "schedule");
-                format!("ok      all {schedules} with up to {}", plural(*preemptions, "preemption"))
+                let preemptions = plural(*preemptions, "preemption");
+                format!("ok      all {schedules} with up to {preemptions} at switch points")
             }
             Self::Random { schedules, milliseconds } if *schedules < FEW_SCHEDULES => {
                 // The search begins with two runs of the default schedule.
@@ -174,6 +180,17 @@ fn save(test: &str, extension: &str, text: &str) -> Result<PathBuf> {
     Ok(file)
 }
 
+/// What the results of one test binary mean for the exit status, if none is a failure.
+#[derive(Clone, Copy)]
+pub(crate) enum Coverage {
+    Unclear,
+    Explored,
+    /// Tests were skipped, and none was explored.
+    Skipped,
+    /// There was nothing to explore.
+    Empty,
+}
+
 /// The number of tests with each kind of result.
 #[derive(Default)]
 pub(crate) struct Summary {
@@ -212,6 +229,15 @@ impl Summary {
             _ => return,
         };
         self.seconds_needed.push(seconds * ENOUGH_SCHEDULES as f64);
+    }
+
+    pub(crate) const fn coverage(&self) -> Coverage {
+        match self {
+            Self { unclear: 1.., .. } => Coverage::Unclear,
+            Self { ok: 1.., .. } => Coverage::Explored,
+            Self { skipped: 1.., .. } => Coverage::Skipped,
+            _ => Coverage::Empty,
+        }
     }
 
     /// Suggests a larger budget, if many tests had few schedules.

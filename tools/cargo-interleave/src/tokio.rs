@@ -113,11 +113,11 @@ const HOOKS: &[Hook] = &[
     hook("time/clock.rs", &["pause"], "::std::runner::tokio::before_pause();"),
 ];
 
-/// The only hook for a version that the others do not fit. It skips the tests that start a runtime.
+/// The only hook for a version that the others do not fit. It stops the tests that start a runtime.
 const FALLBACK: &[Hook] = &[hook(
     "runtime/builder.rs",
     &["build"],
-    r#"::std::runner::skip(concat!("tokio ", env!("CARGO_PKG_VERSION"), " is not supported"));"#,
+    r#"::std::runner::tokio::refuse(env!("CARGO_PKG_VERSION"));"#,
 )];
 
 /// Compiles tokio from a mirror in `directory`, with the hooks if they fit and otherwise with a
@@ -136,11 +136,14 @@ pub(crate) fn compile(rustc: &str, args: &[String], directory: &Path) -> Result<
 
     let version = env::var("CARGO_PKG_VERSION")?;
     eprintln!(
-        "warning: tests on tokio {version} are skipped, because the checker's hooks do not fit it: \
+        "warning: tests on tokio {version} cannot be explored, because the checker's hooks do not fit it: \
          {problem}. They fit tokio {VERSIONS}, so try `cargo update tokio --precise VERSION`."
     );
-    let args = add_hooks(FALLBACK, args, directory).unwrap_or_else(|_| args.to_vec());
-    Ok(Command::new(rustc).args(args).output()?)
+    let args = add_hooks(FALLBACK, args, directory).context("this tokio is not supported")?;
+    let output = Command::new(rustc).args(args).output()?;
+    // With the real `std`, its tests would look single-threaded.
+    ensure!(output.status.success(), "tokio {version} does not compile with the checker");
+    Ok(output)
 }
 
 /// Mirrors tokio's source to `directory` with the hooks inserted, and returns the arguments with

@@ -9,19 +9,20 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, ExitStatus};
 use std::{env, fs};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, bail};
 use serde_json::Value;
 
 use crate::checker::Checker;
 use crate::{exit_code, tokio};
 
-/// Crates that keep the real `std`, including those whose names continue with an underscore.
+/// The crates from a registry that keep the real `std`. A `*` stands for the rest of a name.
 ///
 /// They use atomics and thread-locals for caches, seeds and logging. Those operations would add
 /// schedules that say nothing about the test, and would differ between the first run and later
 /// ones.
 const UNINSTRUMENTED: &str = "ahash aho_corasick anyhow backtrace env_logger fastrand foldhash \
-    getrandom libc log memchr num_cpus ppv_lite86 rand regex rustix serde tracing zerocopy";
+    getrandom libc log memchr num_cpus ppv_lite86 rand rand_* regex regex_* rustix tracing \
+    tracing_* zerocopy";
 
 /// Runs `rustc` with `args`, changed so that the crate uses the checker.
 pub(crate) fn compile(rustc: &str, args: &[String]) -> Result<ExitCode> {
@@ -57,6 +58,11 @@ impl<'a> Unit<'a> {
     /// Returns whether rustc generates the standard test harness for this crate.
     fn has_harness(&self) -> bool {
         self.args.iter().any(|arg| arg == "--test")
+    }
+
+    /// Returns whether it is a program, which cargo builds for tests that may start it.
+    fn is_program(&self) -> bool {
+        value_of(self.args, "--crate-type") == Some("bin")
     }
 
     /// Returns whether cargo passes `--cfg test`, as it does for a test with `harness = false`.
@@ -104,7 +110,7 @@ fn compile_unit(rustc: &str, unit: &Unit<'_>, checker: &Checker) -> Result<ExitS
 
     let args = [instrument(unit, checker)?, artifacts.substitutions(), search_paths].concat();
 
-    // Rustc's messages are held back, because they are only shown if this attempt succeeds.
+    // Rustc's messages are held back, because this attempt may not be the last.
     let output = if unit.name == "tokio" && is_dependency() {
         tokio::compile(rustc, &args, &unit.output.with_extension("src"))?
     } else {
@@ -113,6 +119,15 @@ fn compile_unit(rustc: &str, unit: &Unit<'_>, checker: &Checker) -> Result<ExitS
     if output.status.success() {
         io::stderr().write_all(&output.stderr)?;
         return Ok(output.status);
+    }
+    // The races in the user's own libraries are what the tests are meant to find.
+    if !(unit.has_harness() || unit.is_program() || is_from_registry() || is_from_git()) {
+        io::stderr().write_all(&output.stderr)?;
+        bail!(
+            "cannot explore `{}`, because it does not compile with the checker. If it does with \
+             `cargo test`, leave that code out with `cfg(not(interleave))`",
+            unit.name
+        );
     }
 
     // If this fails too, the user sees the errors that `cargo test` would show.
@@ -148,10 +163,21 @@ pub(crate) fn error_file(binary: &Path) -> PathBuf {
 }
 
 fn is_uninstrumented(name: &str) -> bool {
-    let is_listed = UNINSTRUMENTED.split(' ').any(|listed| {
-        name.strip_prefix(listed).is_some_and(|rest| rest.is_empty() || rest.starts_with('_'))
+    let is_listed = UNINSTRUMENTED.split(' ').any(|listed| match listed.strip_suffix('*') {
+        Some(prefix) => name.starts_with(prefix),
+        None => name == listed,
     });
-    is_listed && is_dependency()
+    is_listed && is_from_registry() && is_dependency()
+}
+
+/// Returns whether cargo has downloaded the crate from a registry, or `cargo vendor` has copied it.
+fn is_from_registry() -> bool {
+    let folder = env::var("CARGO_MANIFEST_DIR").unwrap_or_default();
+    folder.contains("/registry/src/") || Path::new(&folder).join(".cargo-checksum.json").exists()
+}
+
+fn is_from_git() -> bool {
+    env::var("CARGO_MANIFEST_DIR").is_ok_and(|folder| folder.contains("/git/checkouts/"))
 }
 
 /// Returns whether the crate is only a dependency of the packages that the user has selected.

@@ -20,7 +20,7 @@ const FIXTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixture");
 
 /// The exit codes of the command, which are those of `cargo test`.
 const PASSED: i32 = 0;
-const USAGE_ERROR: i32 = 1;
+const ERROR: i32 = 1;
 const FAILED: i32 = 101;
 
 /// The outcome of one run of the command.
@@ -156,7 +156,7 @@ fn memory_errors_and_crashes_fail_with_a_trace() {
 #[test]
 fn the_beginning_of_a_long_test_is_explored() {
     let run = interleave("test --test hard --budget 0.05 -- long::correct in_the_loop");
-    run.assert(FAILED, &["of its beginning, and 0 of the whole test", "2 ok, 1 failed"]);
+    run.assert(FAILED, &["of its beginning passed", "0 ok, 1 failed, 2 unclear"]);
     run.assert(FAILED, &["two are inside"]);
 }
 
@@ -195,12 +195,92 @@ fn errors_and_unexpected_panics_fail_a_test() {
 #[test]
 fn tests_with_outside_effects_are_skipped() {
     let run = interleave("test skipped");
-    run.assert(PASSED, &["network skipped: it connects to 192.0.2.1:80, which is not a loopback"]);
-    run.assert(PASSED, &["database skipped: it seems to need a server outside the test"]);
-    run.assert(PASSED, &["datagrams skipped: it uses UDP", "files skipped: it writes files"]);
-    run.assert(PASSED, &["system_call skipped: it blocks in a system call"]);
-    run.assert(PASSED, &["its_allocator skipped: its global allocator uses"]);
+    run.assert(ERROR, &["tests were skipped, and none was explored"]);
+    run.assert(ERROR, &["network skipped: it connects to 192.0.2.1:80, which is not a loopback"]);
+    run.assert(ERROR, &["database skipped: it seems to need a server outside the test"]);
+    run.assert(ERROR, &["datagrams skipped: it uses UDP", "files skipped: it writes to /"]);
+    run.assert(ERROR, &["system_call skipped: it blocks in a system call"]);
+    run.assert(ERROR, &["its_allocator skipped: its global allocator uses"]);
     assert!(!Path::new(FIXTURE).join("never-written").exists());
+}
+
+#[test]
+fn a_skip_is_no_error_if_a_test_in_any_binary_was_explored() {
+    interleave("test -- its_allocator two_threads").assert(PASSED, &["1 skipped", "1 ok"]);
+}
+
+/// Runs `cargo interleave test` on the tests for which it once gave a wrong verdict.
+fn verdicts(args: &str) -> Run {
+    interleave(&format!("test --test verdicts {args}"))
+}
+
+#[test]
+fn a_race_that_an_earlier_run_would_hide_in_a_static_is_found() {
+    verdicts("--budget 20 on_a_static").assert(FAILED, &["FAILED with 1 preemption"]);
+}
+
+#[test]
+fn a_pass_says_what_was_not_explored() {
+    let parts = ["1 schedule: no switch point offered a choice", "Races inside `Arc`"];
+    verdicts("last_owner").assert(PASSED, &parts);
+}
+
+#[test]
+fn a_schedule_that_has_to_be_stopped_fails_if_the_first_one_passed() {
+    let run = verdicts("--budget 20 after_a_race::");
+    run.assert(FAILED, &["0 ok, 3 failed", "crashed: endless loop", "see the report"]);
+    run.assert(FAILED, &["had to stop this schedule, because it writes to /"]);
+    verdicts("--budget 20 writes_elsewhere").replay().assert(FAILED, &["had to stop this"]);
+    assert!(!Path::new(FIXTURE).join("never-written").exists());
+}
+
+#[test]
+fn an_unclear_result_is_an_error() {
+    let cases = [
+        ("blocks_only", "unclear: its first schedule passed, but under another one it blocks"),
+        ("used_process", "unclear: it failed only in a process that had run it before"),
+        ("is_killed", "unclear: its process ended without a result (signal: 9"),
+    ];
+    for (test, verdict) in cases {
+        verdicts(&format!("--budget 20 {test}")).assert(ERROR, &[verdict]);
+    }
+}
+
+#[test]
+fn the_users_own_crates_are_instrumented_or_else_an_error() {
+    verdicts("--budget 20 in_other_crates").assert(FAILED, &["FAILED with 1 preemption"]);
+    verdicts("--features tracing-ids/unknown in_other_crates")
+        .assert(FAILED, &["cannot explore `tracing_ids`, because it does not compile"]);
+}
+
+#[test]
+fn the_code_that_another_attribute_adds_is_part_of_each_run() {
+    with_tokio("another_attribute").assert(PASSED, &["1 ok, 0 failed"]);
+}
+
+#[test]
+fn each_run_may_write_only_to_an_empty_folder_which_is_removed() {
+    let _turn = take_turn();
+    let temporary = target_dir().join("temporary");
+    _ = fs::remove_dir_all(&temporary);
+    fs::create_dir_all(&temporary).unwrap();
+
+    let run = run(command("test --test verdicts files::").env("TMPDIR", &temporary));
+
+    run.assert(PASSED, &["in_the_temporary_folder ok", "1 ok, 0 failed, 4 skipped"]);
+    assert_eq!(fs::read_dir(temporary).unwrap().count(), 0);
+    assert!(!Path::new(FIXTURE).join("never-written").exists());
+}
+
+#[test]
+fn the_seed_selects_the_random_schedules() {
+    let order = |seed: u32| {
+        let run = verdicts(&format!("--budget 20 --seed {seed} in_a_random_order"));
+        let (_, rest) = run.text.split_once("panicked: the order is").expect("it fails");
+        rest.split_once(']').unwrap().0.to_owned()
+    };
+    assert_eq!(order(1), order(1));
+    assert_ne!(order(1), order(2));
 }
 
 #[test]
@@ -230,7 +310,7 @@ fn a_toolchain_that_does_not_fit_is_an_error_and_not_a_skip() {
         command.env("RUSTC", Path::new(FIXTURE).with_file_name("ignore-argument.sh"));
         command.env("IGNORED_ARGUMENT", ignored);
 
-        run(&mut command).assert(USAGE_ERROR, &["the checker does not work with rustc", reason]);
+        run(&mut command).assert(ERROR, &["the checker does not work with rustc", reason]);
     }
 }
 
@@ -242,7 +322,7 @@ fn the_methods_of_newer_versions_of_std_are_available() {
 #[test]
 fn tests_that_do_not_compile_with_the_checker_are_an_error_and_not_a_skip() {
     let run = interleave("test --test newer_std --features extra");
-    run.assert(USAGE_ERROR, &["cannot explore `newer_std`", "`from_the_future`"]);
+    run.assert(ERROR, &["cannot explore `newer_std`", "`from_the_future`"]);
 }
 
 #[test]
@@ -270,12 +350,18 @@ fn the_command_pins_the_version_of_shuttle_that_the_library_is_tested_with() {
 #[test]
 fn replaying_an_unknown_test_is_an_error() {
     interleave("replay cases::missing default")
-        .assert(USAGE_ERROR, &["there is no test `cases::missing`"]);
+        .assert(ERROR, &["there is no test `cases::missing`"]);
 }
 
 /// Runs `cargo interleave test` on `tests/tokio-fixture`.
 fn with_tokio(args: &str) -> Run {
     interleave(&format!("test --manifest-path ../tokio-fixture/Cargo.toml --locked {args}"))
+}
+
+#[test]
+fn a_test_that_never_reaches_its_end_does_not_pass() {
+    let run = with_tokio("--budget 0.05 next_to_a_heartbeat");
+    run.assert(ERROR, &["unclear: no run reached its end", "0 ok, 0 failed, 2 unclear"]);
 }
 
 #[test]
@@ -339,13 +425,13 @@ fn current_thread_tests_get_workers_only_on_request() {
     run.assert(FAILED, &["paid out twice"]);
     run.replay().assert(FAILED, &["paid out twice"]);
 
-    with_tokio("--multi-thread with_paused_time").assert(PASSED, &["skipped: it pauses time"]);
+    with_tokio("--multi-thread with_paused_time").assert(ERROR, &["skipped: it pauses time"]);
 }
 
 #[test]
 fn a_tokio_test_with_a_unix_socket_is_skipped() {
     with_tokio("for_a_socket")
-        .assert(PASSED, &["skipped: it waits for a pipe, a pair of Unix sockets"]);
+        .assert(ERROR, &["skipped: it waits for a pipe, a pair of Unix sockets"]);
 }
 
 /// The module `real_sockets` runs the same tests on the real kernel.

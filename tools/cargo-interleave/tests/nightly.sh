@@ -49,4 +49,4 @@ check_tokio
 cargo update tokio --precise 1.39.2
 check_tokio
 cargo update tokio --precise 1.32.1
-expect 'skipped: tokio 1.32.1 is not supported' cargo interleave test across_an_await
+expect 'unclear: tokio 1.32.1 is not supported' cargo interleave test across_an_await

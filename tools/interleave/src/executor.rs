@@ -31,8 +31,9 @@ pub type Scenario = Arc<dyn Fn() + Send + Sync>;
 /// returned there, or says why the process died.
 pub type Isolate = fn(&mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, String>;
 
-/// What is called when a run is stopped in the middle, before shuttle cleans it up.
-pub(crate) static AT_LIMIT: OnceLock<fn()> = OnceLock::new();
+/// What is called when a run ends although some threads have not, before shuttle cleans it up. The
+/// argument says whether the run was stopped for its length.
+pub(crate) static AT_EARLY_END: OnceLock<fn(bool)> = OnceLock::new();
 
 thread_local! {
     /// The scheduler of the run in progress.
@@ -44,6 +45,12 @@ thread_local! {
 pub(crate) fn abandon_run(ending: Ending) -> Option<Run> {
     let scheduler = SCHEDULER.with(|scheduler| scheduler.try_borrow_mut().ok()?.take())?;
     Some(scheduler.finish(ending))
+}
+
+/// Returns the number of steps of the run in progress, unless the scheduler is making one.
+#[cfg(all(feature = "command", target_os = "linux"))]
+pub(crate) fn steps() -> Option<usize> {
+    SCHEDULER.with(|scheduler| Some(scheduler.try_borrow().ok()?.as_ref()?.steps()))
 }
 
 /// A source of schedules.
@@ -252,10 +259,9 @@ impl<S: Strategy> shuttle::scheduler::Scheduler for SharedBatch<S> {
     ) -> Option<TaskId> {
         let next = with_scheduler(|scheduler| scheduler.next_task(tasks, current, is_yielding));
         if next.is_none()
-            && let Some(at_limit) = AT_LIMIT.get()
-            && with_scheduler(|scheduler| scheduler.has_reached_limit())
+            && let Some(at_early_end) = AT_EARLY_END.get()
         {
-            at_limit();
+            at_early_end(with_scheduler(|scheduler| scheduler.has_reached_limit()));
         }
         next
     }

@@ -1,9 +1,34 @@
-#![doc = include_str!("../README.md")]
-#![allow(clippy::test_attr_in_doctest, reason = "the page shows a test, and traces.rs runs it")]
-
-// This crate can take the place of `std`: it re-exports all of it, and shadows the concurrency
-// primitives with the replacements in `models`. `check` and `search` are the entry points, `executor`
-// runs a scenario, `scheduler` chooses its threads, and `schedule` and `trace` report a failure.
+//! Runs concurrent code under many thread schedules, and shows the one that breaks it.
+//!
+//! This crate can take the place of `std`. It re-exports all of it, but its threads, locks, atomics,
+//! channels and clock let the checker decide which thread runs next.
+//!
+//! ```
+//! extern crate interleave as std;
+//!
+//! use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
+//! use std::thread;
+//!
+//! fn main() {
+//!     let schedule = interleave::fails(|| {
+//!         let count = AtomicU32::new(0);
+//!         let add_one = || count.store(count.load(SeqCst) + 1, SeqCst);
+//!         thread::scope(|scope| {
+//!             scope.spawn(add_one);
+//!             add_one();
+//!         });
+//!         assert_eq!(count.load(SeqCst), 2, "an update is lost");
+//!     });
+//!     assert_eq!(schedule.preemptions(), 1);
+//!     println!("{schedule}");
+//! }
+//! ```
+//!
+//! [`holds`] checks that no schedule within a bound fails, and [`fails`] returns the simplest one
+//! that does. `tools/interleave/library.md` explains how to write such tests.
+//!
+//! The command `cargo interleave` explores ordinary tests without any change to them. Its page is
+//! `tools/interleave/README.md`.
 
 mod calls;
 mod check;
@@ -87,3 +112,13 @@ pub use models::{
         Condvar, Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard, WaitTimeoutResult,
     },
 };
+
+/// Runs the code on the command's page as doctests.
+#[cfg(doctest)]
+#[doc = include_str!("../README.md")]
+struct Readme;
+
+/// Runs the code on the library's page as doctests.
+#[cfg(doctest)]
+#[doc = include_str!("../library.md")]
+struct LibraryPage;

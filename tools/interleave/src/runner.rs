@@ -1,13 +1,17 @@
 //! Explores one existing test for `cargo interleave`, which starts a process for each test.
 //!
 //! The process that calls [`run`] never runs the test itself, so its statics stay as they were at
-//! the start, and every child that it forks begins from there. One child first tries the whole
-//! search, which is the fast way. Everything else gets a new child for every run: a test that keeps
-//! state between runs, a long one whose runs are cut off, and the explanation of a failure.
+//! the start, and every child that it forks begins from there. There are two searches.
+//!
+//! 1. One child makes all runs. That is many times faster, and finds most failures. But its runs
+//!    share the test's statics, which can hide a bug, so this search never decides that a test passes.
+//! 2. Each run gets a new child. Only these runs are counted in the result. Long tests are explored
+//!    in this way too, and failures are repeated, shrunk and recorded.
 //!
 //! This module needs Linux and glibc, and the command refuses every other target.
 
 mod crash;
+mod files;
 mod interpose;
 mod net;
 pub mod parking_lot_core;
@@ -21,7 +25,7 @@ use std::hint::black_box;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::time::Duration;
-use std::{env, fs};
+use std::{env, fs, io};
 
 /// The built-in attribute, which the checker's `#[test]` expands to.
 pub use std::prelude::v1::test;
@@ -30,10 +34,14 @@ use crate::models::panics::{message_of, threads_may_panic};
 use crate::record::Mode;
 use crate::run::{Ending, Length, Run};
 use crate::search::{self, Config, FIRST_RUNS, Outcome, Scenario};
-use crate::{executor, heap, stopwatch, tasks};
-pub use crash::skip;
-use process::in_child;
+use crate::{environment, executor, heap, stopwatch, tasks};
+use crash::skip;
 use report::{end_replay, report_early, report_failure, report_outcome};
+
+/// The checker gives up on a run after this long, plus a multiple of the run timeout. One that
+/// reaches switch points often enough is stopped by the scheduler before that.
+const GIVE_UP_BASE: Duration = Duration::from_secs(5);
+const GIVE_UP_FACTOR: u32 = 5;
 
 /// What a test can return.
 pub trait TestResult {
@@ -64,36 +72,32 @@ impl<T: TestResult, E: Debug> TestResult for Result<T, E> {
 ///
 /// For a `#[should_panic]` test, `expected_panic` is the text that the message must contain.
 pub fn run<T: TestResult + 'static>(test: fn() -> T, expected_panic: Option<&'static str>) {
-    let scenario: Scenario = Arc::new(move || {
-        interpose::reset();
-        net::reset();
-        parking_lot_core::reset();
-        tokio::reset();
-        yields::reset();
-        process::clear_error_output();
-        crash::install_handler();
-        heap::reset(crash::end);
-        threads_may_panic();
-        match expected_panic {
-            Some(expected) => assert_panics(test, expected),
-            None => test().assert_success(),
-        }
-        heap::check_writes();
-    });
-
     let defaults = Config::default();
     let config = Config {
         budget: seconds("INTERLEAVE_BUDGET").unwrap_or(defaults.budget),
         run_timeout: seconds("INTERLEAVE_RUN_TIMEOUT").unwrap_or(defaults.run_timeout),
         max_delay: seconds("INTERLEAVE_MAX_DELAY").unwrap_or(defaults.max_delay),
+        seed: environment::number("INTERLEAVE_SEED", defaults.seed),
         ..defaults
     };
+    let timeout = GIVE_UP_BASE + GIVE_UP_FACTOR * config.run_timeout;
+    let scenario: Scenario = Arc::new(move || {
+        start_run(timeout);
+        match expected_panic {
+            Some(expected) => assert_panics(test, expected),
+            None => test().assert_success(),
+        }
+        heap::check_writes();
+        process::note_pass();
+    });
+
+    require_folder(files::prepare());
     if let Ok(id) = env::var("INTERLEAVE_REPLAY") {
         // A long ID is passed as the name of a file.
         replay(&config, fs::read_to_string(&id).unwrap_or(id).trim(), &scenario);
     }
-    process::prepare(&config);
-    executor::AT_LIMIT.get_or_init(|| crash::end_at_limit);
+    process::prepare();
+    executor::AT_EARLY_END.get_or_init(|| crash::end_early);
 
     // Make one allocation to see whether the global allocator uses the checker's primitives. The
     // checker's own allocations would then switch threads, or change what the allocator counts.
@@ -116,15 +120,45 @@ pub fn run<T: TestResult + 'static>(test: fn() -> T, expected_panic: Option<&'st
     };
 
     // The first schedule may fail only because it needs something that the checker lacks.
-    let is_first = run.index == 1;
-    if !is_first {
-        report_early(&run);
-    }
-    let schedule = search::failure::explain(&config, &scenario, run);
-    if is_first && let Some(reason) = net::limitation(&schedule) {
+    if run.index == 1
+        && let Some(reason) = run.failure().and_then(net::limitation)
+    {
         skip(&reason);
     }
-    report_failure(&schedule);
+    report_early(&run);
+    report_failure(&search::failure::explain(&config, &scenario, run));
+}
+
+/// Resets what the runner knows about the previous run, if this process has made one.
+fn start_run(timeout: Duration) {
+    if files::has_written() {
+        // Files may still be open or locked, so leave the other runs to the second search.
+        process::finish_child(&[]);
+    }
+    interpose::reset();
+    net::reset();
+    parking_lot_core::reset();
+    tokio::reset();
+    yields::reset();
+    process::clear_error_output();
+    crash::install_handler();
+    if process::is_exploring() {
+        crash::start_timer(timeout);
+    }
+    heap::reset(crash::end);
+    threads_may_panic();
+}
+
+/// Runs `work` in a child that starts with untouched statics and an empty temporary folder.
+fn in_child(work: &mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, String> {
+    require_folder(files::clear());
+    process::in_child(work)
+}
+
+fn require_folder(result: io::Result<()>) {
+    if let Err(error) = result {
+        process::report(&["unclear", &format!("it got no empty temporary folder: {error}")]);
+    }
 }
 
 /// Reads a number of seconds from an environment variable.
@@ -139,16 +173,19 @@ fn assert_panics<T>(test: fn() -> T, expected: &str) {
     assert!(message.contains(expected), "the panic {message:?} does not contain {expected:?}");
 }
 
-/// Reports that the test has passed and ends the process, or else returns the run that has stopped
-/// the search. There is none if the runs differ, or if the process has died without a trace.
+/// Makes the first search, and returns the run that has stopped it, if there is one.
 fn search_in_one_process(config: &Config, scenario: &Scenario) -> Option<Run> {
-    let result = in_child(&mut || match search::explore_short(config, scenario) {
-        Ok(Outcome::Nondeterministic(_)) => Vec::new(),
-        Ok(Outcome::SingleThreaded) if tokio::could_switch_flavor() => {
-            process::report(&["current-thread"])
+    let result = in_child(&mut || {
+        process::reuse();
+        match search::explore_short(config, scenario) {
+            // This outcome comes from the first run alone, so no second search is needed.
+            Ok(Outcome::SingleThreaded) if tokio::could_switch_flavor() => {
+                process::report(&["current-thread"])
+            }
+            Ok(Outcome::SingleThreaded) => process::report(&["single-threaded"]),
+            Ok(_) => Vec::new(),
+            Err(run) => process::encode(&run),
         }
-        Ok(outcome) => report_outcome(Duration::ZERO, &outcome), // A child starts at zero.
-        Err(run) => process::encode(&run),
     });
     let bytes = result.inspect_err(|reason| report_unrepeated(reason)).ok()?;
     borsh::from_slice(&bytes).ok()

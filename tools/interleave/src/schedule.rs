@@ -150,11 +150,6 @@ impl Schedule {
         preempted.filter_map(|step| step.location).collect()
     }
 
-    #[cfg(all(feature = "command", target_os = "linux"))]
-    pub(crate) fn log(&self) -> &[Entry] {
-        &self.log
-    }
-
     /// Returns the trace as text, with a column for each thread and the failure in the last line.
     /// Of a long trace it keeps the beginning, the end and the steps around each preemption.
     pub fn trace(&self) -> String {

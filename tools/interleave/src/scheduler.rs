@@ -240,6 +240,11 @@ impl Scheduler {
         self.run.reached.is_some()
     }
 
+    #[cfg(all(feature = "command", target_os = "linux"))]
+    pub(crate) const fn steps(&self) -> usize {
+        self.run.steps
+    }
+
     fn is_late(&self) -> bool {
         self.run.steps.is_multiple_of(STEPS_PER_TIMEOUT_CHECK)
             && self.deadline.is_some_and(|deadline| deadline <= stopwatch::now())

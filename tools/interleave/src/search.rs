@@ -123,7 +123,8 @@ pub(crate) fn explore_short(config: &Config, scenario: &Scenario) -> Result<Outc
         executor: executor.with_length(Length::MustEndWithin(max_steps)),
         start,
         systematic: Systematic::new(config.preemptions, capacity, first.extra_points),
-        random: Random::new(min_demotions, first.choices, first.extra_points),
+        random: Random::new(min_demotions, first.choices, first.extra_points)
+            .with_seed(config.seed),
     };
     match search.run(first.threads) {
         Ok(()) => Ok(search.summary()),

@@ -10,8 +10,9 @@ use proc_macro::{Delimiter, Group, TokenStream, TokenTree};
 ///
 /// ```text
 /// #[::std::runner::test]   // the built-in attribute
-/// #[should_panic]          // all other attributes stay here
+/// #[should_panic]          // this and `#[ignore]` stay here, for the test harness
 /// fn name() {
+///     #[traced_test]       // other attributes may add code, which belongs to each run
 ///     fn name() { .. }     // the original function
 ///     ::std::runner::run(name, Some("")) // the expected panic message, or `None`
 /// }
@@ -24,18 +25,30 @@ pub fn test(_arguments: TokenStream, item: TokenStream) -> TokenStream {
         output.extend(tokens); // The built-in attribute reports the error.
         return output;
     };
-    let (attributes, function) = tokens.split_at(start);
-    let keyword = &function[0];
-    let name = &function[1];
+    let keyword = &tokens[start];
+    let name = &tokens[start + 1];
 
-    let mut body: TokenStream = function.iter().cloned().collect();
-    body.extend(runner_call(name, attributes));
+    // Each attribute is two tokens: `#` and a group in brackets.
+    let attributes = tokens.chunks(2).take_while(|pair| pair[0].to_string() == "#");
+    let function = &tokens[2 * attributes.clone().count()..];
+    let (outer, inner): (Vec<_>, Vec<_>) = attributes.partition(|pair| is_for_harness(&pair[1]));
+    let outer = outer.concat();
 
-    output.extend(attributes.iter().cloned());
+    let mut body: TokenStream = inner.concat().into_iter().collect();
+    body.extend(function.iter().cloned());
+    body.extend(runner_call(name, &outer));
+
+    output.extend(outer);
     output.extend([keyword.clone(), name.clone()]);
     output.extend(parse("()"));
     output.extend([Group::new(Delimiter::Brace, body)]);
     output
+}
+
+fn is_for_harness(attribute: &TokenTree) -> bool {
+    let TokenTree::Group(attribute) = attribute else { return false };
+    let name = flatten(attribute.stream()).first().map(ToString::to_string);
+    matches!(name.as_deref(), Some("ignore" | "should_panic"))
 }
 
 fn is_fn_keyword(token: &TokenTree) -> bool {

@@ -6,12 +6,13 @@
 #![allow(unsafe_code, reason = "defines and calls functions of the C library")]
 
 use std::cell::Cell;
-use std::ffi::{c_char, c_int, c_long, c_uint, c_void};
+use std::ffi::{c_int, c_long, c_uint, c_void};
 use std::sync::atomic::{AtomicPtr, Ordering::Relaxed};
 use std::time::Duration;
 use std::{mem, ptr};
 
 use super::crash::skip;
+use super::process::give_up;
 use crate::models::clock::Instant;
 use crate::tasks;
 
@@ -112,7 +113,7 @@ unsafe extern "C" fn syscall(
     let operation = (second as u8 & FUTEX_OPERATION_MASK).into();
     let waits = matches!(operation, libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET);
     if number == libc::SYS_futex && waits && is_in_test() {
-        skip("it blocks in a library that is not instrumented");
+        give_up("it blocks in a library that is not instrumented");
     }
 
     original!(syscall(
@@ -121,29 +122,28 @@ unsafe extern "C" fn syscall(
     ) -> c_long)
 }
 
-/// Defines functions that skip the test if `condition` holds, and otherwise call the C library's.
-macro_rules! skip_on {
-    ($($reason:literal: fn $name:ident($($argument:ident: $type:ty),*) $(if $condition:expr)?;)*) => {$(
+/// Defines functions that call the C library's. In a test, they first run a check that may skip it.
+macro_rules! guard {
+    ($(fn $name:ident($($argument:ident: $type:ty),*) => $check:expr;)*) => {$(
         #[unsafe(no_mangle)]
         unsafe extern "C" fn $name($($argument: $type),*) -> c_int {
-            if is_in_test() $(&& $condition)? {
-                skip($reason);
+            if is_in_test() {
+                $check;
             }
             original!($name($($argument: $type),*) -> c_int)
         }
     )*};
 }
 
-skip_on! {
-    "it sends a signal": fn kill(process: c_int, signal: c_int);
-    "it sends a signal": fn raise(signal: c_int);
-    "it writes files": fn mkdir(path: *const c_char, mode: libc::mode_t);
-    "it writes files": fn open64(path: *const c_char, flags: c_int, mode: libc::mode_t)
-        if flags & libc::O_ACCMODE != libc::O_RDONLY;
-    "it starts a process": fn posix_spawnp(
+pub(super) use guard;
+
+guard! {
+    fn kill(process: c_int, signal: c_int) => skip("it sends a signal");
+    fn raise(signal: c_int) => skip("it sends a signal");
+    fn fork() => skip("it starts a process");
+    fn posix_spawnp(
         pid: Pointer, file: Pointer, actions: Pointer, attributes: Pointer, args: Pointer, env: Pointer
-    );
-    "a library that is not instrumented starts a thread": fn pthread_create(
-        thread: Pointer, attributes: Pointer, start: Pointer, argument: Pointer
-    );
+    ) => skip("it starts a process");
+    fn pthread_create(thread: Pointer, attributes: Pointer, start: Pointer, argument: Pointer) =>
+        skip("a library that is not instrumented starts a thread");
 }

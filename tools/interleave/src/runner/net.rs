@@ -21,15 +21,16 @@ use std::ffi::{c_int, c_ulong};
 use std::mem;
 use std::net::SocketAddr;
 use std::rc::Rc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use super::crash::skip;
+use super::process;
 use crate::models::calm;
 use crate::models::clock::Instant;
 use crate::models::turns::{self, until_others_wait};
 use crate::models::waiters::{Waiters, step};
 use crate::record::{Action, record};
-use crate::schedule::Schedule;
 use crate::{note, tasks};
 use kernel::{Delay, ERR, FileId, HUP, Kernel, OUT, Result, Role};
 
@@ -42,12 +43,6 @@ const MAX_WAITS: usize = 32;
 /// A read is cut in its middle, and up to this many bytes from either end, which is where length
 /// prefixes and delimiters are.
 const CUT_MARGIN: usize = 4;
-
-/// The note about a refused connection to a port that has not had a listener.
-const REFUSED: &str = "nothing listens on port ";
-
-/// The note about a listener on a port that has been used before.
-const LISTENS: &str = "now listens on port ";
 
 thread_local! {
     static KERNEL: RefCell<Kernel> = RefCell::default();
@@ -68,18 +63,13 @@ pub(super) fn pause_time() {
 }
 
 /// Says why the model cannot run the test, if that explains the failure of its first schedule.
-pub(super) fn limitation(first: &Schedule) -> Option<String> {
-    if first.message().contains("Bad file descriptor") {
+pub(super) fn limitation(failure: &str) -> Option<String> {
+    if failure.contains("Bad file descriptor") {
         return Some("it passes a socket directly to the kernel, as async-std and smol do".into());
     }
-    let notes = first.log().iter().filter_map(|entry| match &entry.action {
-        Action::Note(note) => Some(note),
-        _ => None,
-    });
-    let notes: Vec<_> = notes.collect();
-    let mut refusals = notes.iter().filter(|note| note.starts_with(REFUSED));
-    let absent = refusals.find(|note| !notes.contains(&&note.replace(REFUSED, LISTENS)))?;
-    Some(format!("it seems to need a server outside the test: {absent}"))
+    let port = process::shared()?.absent_port.load(Relaxed);
+    let reason = "it seems to need a server outside the test, and fails without one";
+    (port != 0).then(|| format!("{reason} on port {port}"))
 }
 
 /// Calls `work` without a switch point, and wakes the threads that are blocked on what it changed.
@@ -124,7 +114,7 @@ fn block<T>(
     }
     let key = (libc::SOL_SOCKET, timeout_option);
     let timeout = with(|kernel| parse_timeout(kernel.files[file].options.get(&key)?));
-    let result = wait(file, timeout.map(|timeout| Instant::now() + timeout), |kernel| {
+    let result = wait(file, timeout.map(Instant::after), |kernel| {
         Some(attempt(kernel)).filter(|result| !matches!(result, Err(libc::EAGAIN)))
     });
     result.unwrap_or(Err(libc::EAGAIN))
@@ -170,9 +160,9 @@ fn listen(fd: c_int) -> Result<()> {
         kernel.files[file].role = Role::Listener(VecDeque::new());
         kernel.files[file].local.map_or(0, |local| local.port())
     });
-    let is_new = with(|kernel| kernel.known_ports.insert(port));
-    if !is_new {
-        note!("{LISTENS}{port}");
+    with(|kernel| kernel.known_ports.insert(port));
+    if let Some(shared) = process::shared() {
+        _ = shared.absent_port.compare_exchange(port, 0, Relaxed, Relaxed);
     }
     Ok(())
 }
@@ -183,7 +173,10 @@ fn connect(fd: c_int, address: SocketAddr) -> Result<()> {
     let result = with(|kernel| kernel.connect(file, address));
     let is_new = with(|kernel| kernel.known_ports.insert(address.port()));
     if is_new {
-        note!("{REFUSED}{}", address.port());
+        note!("nothing listens on port {}", address.port());
+        if let Some(shared) = process::shared() {
+            shared.absent_port.store(address.port(), Relaxed);
+        }
     }
     with(|kernel| {
         if !kernel.files[file].is_nonblocking {
@@ -228,7 +221,7 @@ fn receive(fd: c_int, max: usize, flags: c_int) -> Result<Vec<u8>> {
         return Ok(with(|kernel| kernel.take(file, length)));
     };
     explain(format!("only {cut} of {length} bytes have arrived"));
-    let delay = Delay { latest: Instant::now() + MAX_DELAY, waits_left: MAX_WAITS };
+    let delay = Delay { latest: Instant::after(MAX_DELAY), waits_left: MAX_WAITS };
     with(|kernel| {
         let epolls = kernel.epolls(file);
         kernel.files[file].delay = (!epolls.is_empty()).then_some(delay);
@@ -291,7 +284,7 @@ fn wait_for_events(
     timeout: Option<Duration>,
 ) -> Result<Vec<libc::epoll_event>> {
     let epoll = enter(fd)?;
-    let deadline = timeout.map(|timeout| Instant::now() + timeout);
+    let deadline = timeout.map(Instant::after);
     let take_events = |kernel: &mut Kernel| {
         Some(kernel.take_events(epoll, max)).filter(|events| !events.is_empty())
     };
@@ -344,7 +337,7 @@ enum Found {
 fn poll(fd: c_int, events: u32, timeout: Option<Duration>) -> Result<u32> {
     let file = enter(fd)?;
     with(|kernel| kernel.deliver(file));
-    let ready = wait(file, timeout.map(|timeout| Instant::now() + timeout), |kernel| {
+    let ready = wait(file, timeout.map(Instant::after), |kernel| {
         Some(kernel.readiness(file) & (events | ERR | HUP)).filter(|ready| *ready != 0)
     });
     Ok(ready.unwrap_or(0))

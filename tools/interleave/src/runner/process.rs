@@ -2,8 +2,8 @@
 //!
 //! Runs happen in forked children, so that each starts with the test's statics untouched. A child
 //! either returns bytes to its parent through a pipe, or reports the test's result on stderr and exits
-//! with a code that makes its parent exit too. A child that hangs causes the test to be skipped.
-//! That timeout counts CPU time, so a loaded machine gives the same verdict.
+//! with a code that makes its parent exit too. Timeouts count CPU time, so a loaded machine gives
+//! the same verdict.
 #![allow(unsafe_code, reason = "std has no fork")]
 
 use std::fs::{self, File};
@@ -13,10 +13,12 @@ use std::os::unix::fs::FileExt as _;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
 use std::ptr;
+use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering::Relaxed};
 use std::sync::{Mutex, Once, OnceLock, PoisonError};
+use std::time::Duration;
 
 use crate::run::Run;
-use crate::search::Config;
+use crate::stopwatch;
 
 /// The exit code of a process that has sent the report. Its parent then exits too.
 const REPORTED: i32 = 77;
@@ -30,21 +32,21 @@ const SEND_SECONDS: u32 = 60;
 /// The message of an abort is looked for in this number of bytes at the end of stderr.
 const ERROR_OUTPUT_BYTES: u64 = 300;
 
-// A child's timeout is a fixed number of CPU seconds, plus a multiple of the run timeout, plus a
-// multiple of the budget. A search that keeps reaching the scheduler ends sooner, so a child that
-// exceeds the timeout is assumed to hang.
-const TIMEOUT_BASE_SECONDS: u32 = 5;
-const RUN_TIMEOUT_FACTOR: u32 = 5;
-const BUDGET_FACTOR: u32 = 25;
-
 /// The state that [`prepare`] sets up, and that every child inherits.
 struct Settings {
     /// The original stderr, to which the report is written.
     report: File,
     /// A file without a name that takes the place of stderr. It holds the current run's output.
     error_output: File,
-    /// After how many CPU seconds a child is assumed to hang.
-    timeout: u32,
+    shared: &'static Shared,
+}
+
+/// What the children tell each other and their parent, even if they are killed afterwards.
+pub(super) struct Shared {
+    /// How many microseconds the first run that passed to its end took, or 0 if none has.
+    first_pass: AtomicU64,
+    /// The last port that a run has connected to although nothing ever listened there, or 0.
+    pub(super) absent_port: AtomicU16,
 }
 
 static SETTINGS: OnceLock<Settings> = OnceLock::new();
@@ -52,12 +54,11 @@ static SETTINGS: OnceLock<Settings> = OnceLock::new();
 /// In a child, the pipe to its parent.
 static TO_PARENT: Mutex<Option<PipeWriter>> = Mutex::new(None);
 
-unsafe extern "C" {
-    fn setitimer(which: i32, new: *const libc::itimerval, old: *mut libc::itimerval) -> i32;
-}
+/// Whether this process makes many runs, instead of one.
+static IS_REUSED: AtomicBool = AtomicBool::new(false);
 
-/// Reserves stderr for the report, and computes the timeout for children.
-pub(super) fn prepare(config: &Config) {
+/// Reserves stderr for the report, and sets up the memory that all children share.
+pub(super) fn prepare() {
     let report = io::stderr().as_fd().try_clone_to_owned().expect("stderr can be duplicated");
     // SAFETY: nothing else uses the new file, and both descriptors stay open.
     let error_output = unsafe {
@@ -69,9 +70,54 @@ pub(super) fn prepare(config: &Config) {
         File::from_raw_fd(descriptor)
     };
 
-    let longest_search = RUN_TIMEOUT_FACTOR * config.run_timeout + BUDGET_FACTOR * config.budget;
-    let timeout = TIMEOUT_BASE_SECONDS + longest_search.as_secs() as u32;
-    SETTINGS.get_or_init(|| Settings { report: report.into(), error_output, timeout });
+    // SAFETY: the new mapping is aligned and never unmapped, and zero is valid for its atomics.
+    let shared = unsafe {
+        let access = libc::PROT_READ | libc::PROT_WRITE;
+        let kind = libc::MAP_SHARED | libc::MAP_ANONYMOUS;
+        let memory = libc::mmap(ptr::null_mut(), size_of::<Shared>(), access, kind, -1, 0);
+        assert!(memory != libc::MAP_FAILED, "cannot map memory: {}", io::Error::last_os_error());
+        &*memory.cast()
+    };
+    SETTINGS.get_or_init(|| Settings { report: report.into(), error_output, shared });
+}
+
+/// Returns the shared memory. A replay has none.
+pub(super) fn shared() -> Option<&'static Shared> {
+    SETTINGS.get().map(|settings| settings.shared)
+}
+
+/// Records that a run has passed to its end.
+pub(super) fn note_pass() {
+    if let Some(shared) = shared()
+        && first_pass().is_none()
+    {
+        // A child's stopwatch starts at zero.
+        shared.first_pass.store(stopwatch::now().as_micros().max(1) as u64, Relaxed);
+    }
+}
+
+/// Returns how long the first run that passed to its end took, if there has been one.
+pub(super) fn first_pass() -> Option<Duration> {
+    let microseconds = shared()?.first_pass.load(Relaxed);
+    (microseconds > 0).then(|| Duration::from_micros(microseconds))
+}
+
+/// Declares that this child makes many runs.
+pub(super) fn reuse() {
+    IS_REUSED.store(true, Relaxed);
+}
+
+pub(super) fn is_reused() -> bool {
+    IS_REUSED.load(Relaxed)
+}
+
+/// Ends the test because the checker cannot continue a run. It is skipped, unless a run has passed.
+/// Then the schedule has made the difference, and either the test or the checker may be to blame.
+pub(super) fn give_up(reason: &str) -> ! {
+    if first_pass().is_some() {
+        report(&["unclear", &format!("its first schedule passed, but under another one {reason}")]);
+    }
+    report(&["skipped", reason])
 }
 
 /// Forgets what earlier runs have written to stderr.
@@ -94,7 +140,7 @@ pub(super) fn last_error_output() -> String {
 
 /// Discards everything that is written to stderr from now on.
 ///
-/// `/dev/null` is opened for reading, because `interpose` skips a test that opens a file for writing.
+/// `/dev/null` is opened for reading, because `files` skips a test that opens a file for writing.
 /// Writes to it then fail, which std ignores for stderr.
 pub(super) fn close_stderr() {
     if let Ok(null) = File::open("/dev/null") {
@@ -128,14 +174,13 @@ pub(super) fn is_exploring() -> bool {
 
 /// Runs `work` in a forked child and returns its result, or why the child died.
 pub(super) fn in_child(work: &mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, String> {
-    let timeout = SETTINGS.get().expect("`prepare` was called").timeout;
     let (mut reader, writer) = io::pipe().expect("a pipe can be created");
     // SAFETY: the process runs a single test. Its other threads only wait for this one, so they
     // hold no lock that the child could need.
     let child = unsafe { libc::fork() };
     assert!(child >= 0, "cannot fork: {}", io::Error::last_os_error());
     if child == 0 {
-        run_child(work, writer, timeout);
+        run_child(work, writer);
     }
 
     drop(writer);
@@ -143,10 +188,7 @@ pub(super) fn in_child(work: &mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, Str
     if is_blocked {
         // SAFETY: `kill` has no preconditions. The child has not been waited for, so the ID is its own.
         unsafe { libc::kill(child, libc::SIGKILL) };
-        report(&[
-            "skipped",
-            "it blocks in a system call, as async-std and smol do to wait for I/O",
-        ]);
+        give_up("it blocks in a system call, as async-std and smol do to wait for I/O");
     }
     let mut result = Vec::new();
     reader.read_to_end(&mut result).expect("the pipe can be read");
@@ -154,9 +196,6 @@ pub(super) fn in_child(work: &mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, Str
     let status = wait_for_exit(child);
     if status.code() == Some(REPORTED) {
         exit(REPORTED);
-    }
-    if status.signal() == Some(libc::SIGPROF) {
-        report(&["skipped", &format!("it computes outside the checker for more than {timeout} s")]);
     }
 
     let end_marker = result.pop();
@@ -167,13 +206,7 @@ pub(super) fn in_child(work: &mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, Str
 }
 
 /// Calls `work` in the child, sends its result to the parent and exits.
-fn run_child(work: &mut dyn FnMut() -> Vec<u8>, writer: PipeWriter, timeout: u32) -> ! {
-    // `SIGPROF` kills this child at the timeout, and the parent then skips the test.
-    let never = libc::timeval { tv_sec: 0, tv_usec: 0 };
-    let it_value = libc::timeval { tv_sec: timeout.into(), ..never };
-    let timer = libc::itimerval { it_interval: never, it_value };
-    // SAFETY: `timer` is valid for a read, and the old value need not be stored.
-    unsafe { setitimer(libc::ITIMER_PROF, &raw const timer, ptr::null_mut()) };
+fn run_child(work: &mut dyn FnMut() -> Vec<u8>, writer: PipeWriter) -> ! {
     // The command may kill the parent, and the child must not outlive it.
     // SAFETY: this option takes one signal number.
     unsafe { libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL as libc::c_ulong) };

@@ -11,7 +11,7 @@ use std::num::NonZeroU64;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use super::crash::skip;
-use super::yields;
+use super::{net, process, yields};
 use crate::models::turns;
 use crate::priorities::Rng;
 use crate::record::{Action, record};
@@ -123,9 +123,14 @@ pub fn switch_to_multi_thread(can_switch: bool) -> bool {
     })
 }
 
+/// Ends a test that starts a runtime of a version that the other hooks do not fit.
+pub fn refuse(version: &str) {
+    process::report(&["unclear", &format!("tokio {version} is not supported")]);
+}
+
 /// Skips a test that pauses time on a runtime that `--multi-thread` has changed.
 pub fn before_pause() {
-    super::net::pause_time();
+    net::pause_time();
     COULD_SWITCH_FLAVOR.store(false, Relaxed);
     if STATE.with_borrow(|state| state.has_switched_flavor) {
         skip("it pauses time, which tokio does not allow with --multi-thread");

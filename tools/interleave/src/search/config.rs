@@ -30,6 +30,8 @@ pub struct Config {
     /// How long threads that could run may be delayed in one run, so that timeouts up to this length
     /// can expire before they continue. The default is 1 ms.
     pub max_delay: Duration,
+    /// Which random schedules to try. The same seed gives the same ones. The default is 0.
+    pub seed: usize,
     /// Whether to apply the rules of [`holds`](crate::holds): any timeout may expire while other
     /// threads can still run, `park` may wake spuriously, a thread that never yields is never
     /// descheduled for free, and all threads must end or become idle.
@@ -37,7 +39,8 @@ pub struct Config {
     /// The default is `false`, which suits tests that were written for real threads. A thread can then
     /// also be preempted just after an atomic operation, and a run ends when its main thread returns.
     pub adversarial: bool,
-    /// Runs every schedule in a new process, for a scenario that keeps state between runs.
+    /// Runs every schedule in a new process. Without this, runs share their statics, and an outcome
+    /// says little about a scenario that changes one.
     pub isolate: Option<Isolate>,
 }
 
@@ -48,6 +51,7 @@ impl Default for Config {
             run_timeout: Duration::from_secs(2),
             preemptions: 3,
             max_delay: Duration::from_millis(1),
+            seed: 0,
             adversarial: false,
             isolate: None,
         }
@@ -91,7 +95,8 @@ pub enum Outcome {
         /// The size of the sample.
         schedules: usize,
     },
-    /// The scenario is long, so most schedules were cut off. All of them passed until then.
+    /// The scenario is long, so most schedules were cut off. All of them passed until then, and so
+    /// did some whole runs.
     Beginning {
         /// The number of random schedules that were cut off.
         schedules: usize,
@@ -100,7 +105,7 @@ pub enum Outcome {
     },
     /// The scenario fails under this schedule.
     Failed(Schedule),
-    /// Something looked wrong, but need not be a bug. The text says what.
+    /// A run did not end in time, which need not be a bug. The text says what.
     Unclear(String),
     /// The scenario behaved differently in two runs of the same schedule. The text says how.
     Nondeterministic(String),

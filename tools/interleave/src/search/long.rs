@@ -2,12 +2,12 @@
 //!
 //! A bug in its third iteration is as good as one in its last, so most runs are cut off early. That
 //! finds deadlocks, crashes and assertions inside the loop. A few whole runs follow, for the
-//! assertions at the end.
+//! assertions at the end. Unless all of those end in time, nothing says that the scenario ever does.
 
 use super::config::{Config, EXTENDED_BUDGET, LONG_RUN, MIN_RANDOM_SCHEDULES, Outcome};
 use super::random::Random;
 use crate::executor::{Executor, Limit};
-use crate::run::{Ending, Length, Run};
+use crate::run::{Ending, Length, Request, Run};
 use crate::stopwatch;
 
 /// The numbers of steps after which runs are cut off. The first ones give many schedules, and the
@@ -24,14 +24,18 @@ pub(super) fn explore(
     first: &Run,
 ) -> Result<Outcome, Box<Run>> {
     let mut passed = 0;
+    let mut has_timed_out = false;
     // Returns how many schedules have passed before the limit was reached or a run timed out.
     let mut sample = |length: Length, choices: usize, limit: Limit| {
-        let mut random = Random::new(0, choices, first.extra_points);
+        let mut random = Random::new(0, choices, first.extra_points).with_seed(config.seed);
         let last = executor.with_length(length).run(&mut random, limit);
         passed += random.passed;
         match last {
             Some(run) if run.ending != Ending::TimedOut => Err(run.after(passed)),
-            _ => Ok(random.passed),
+            last => {
+                has_timed_out |= last.is_some();
+                Ok(random.passed)
+            }
         }
     };
 
@@ -49,5 +53,20 @@ pub(super) fn explore(
 
     let limit = config.limit(stopwatch::now(), EXTENDED_BUDGET / 2.0, MIN_RANDOM_SCHEDULES);
     let whole = sample(Length::Unlimited, first.choices, limit)?;
-    Ok(Outcome::Beginning { schedules, whole })
+    if !has_timed_out {
+        // The default schedule was cut off too, and may be the only one that does not end.
+        let run = executor.run_request(Request::default());
+        match run.ending {
+            Ending::Passed => return Ok(Outcome::Beginning { schedules, whole: whole + 1 }),
+            Ending::TimedOut => {}
+            _ => return Err(run.after(passed)),
+        }
+    }
+
+    let runs = if whole == 0 { "no run reached" } else { "not every run reached" };
+    let seconds = config.run_timeout.as_secs_f64();
+    Ok(Outcome::Unclear(format!(
+        "{runs} its end within {seconds} s, so it may hang, or need a larger budget. \
+         {schedules} random schedules of its beginning passed"
+    )))
 }

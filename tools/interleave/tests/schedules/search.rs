@@ -191,7 +191,7 @@ fn a_long_timeout_outlasts_a_busy_thread() {
     });
 
     let outcome = explore(&Config { budget: Duration::ZERO, ..generous() }, &scenario);
-    assert!(matches!(outcome, Outcome::Beginning { whole: 1, .. }), "{outcome:?}");
+    assert!(matches!(outcome, Outcome::Beginning { whole: 2, .. }), "{outcome:?}");
 }
 
 /// The `Drop` contains a switch point, so the main thread can end while another is inside it.

@@ -110,7 +110,7 @@ fn a_long_trace_is_shortened() {
 }
 
 #[test]
-fn the_scenario_in_the_readme_has_the_trace_in_the_readme() {
+fn the_scenario_on_the_librarys_page_has_the_trace_on_that_page() {
     let schedule = fails(|| {
         let hall = Arc::new(tickets::Hall::new(2));
         let theirs = Arc::clone(&hall);
@@ -118,12 +118,13 @@ fn the_scenario_in_the_readme_has_the_trace_in_the_readme() {
         assert_ne!(hall.sell_carelessly(), other.join().unwrap(), "a seat is sold twice");
     });
 
-    let readme = include_str!("../../README.md");
-    let (_, rest) = last_code_block(readme, "rust").split_once("holds(2, || {").unwrap();
+    let page = include_str!("../../library.md");
+    let (_, rest) =
+        last_code_block(page, "rust,test_harness,no_run").split_once("holds(2, || {").unwrap();
     let (scenario, _) = rest.split_once("});").unwrap();
-    assert!(include_str!("traces.rs").contains(scenario), "the README has another scenario");
+    assert!(include_str!("traces.rs").contains(scenario), "the page has another scenario");
 
-    let shown = without_own_locations(last_code_block(readme, "text"), "test.rs");
+    let shown = without_own_locations(last_code_block(page, "text"), "test.rs");
     let found = without_own_locations(&schedule.trace(), "traces.rs");
     assert_eq!(shown.last(), found.last(), "{schedule}");
     if std::env::var("INTERLEAVE_COMPARE").is_ok_and(|value| value == "1") {

@@ -234,3 +234,34 @@ mod passes {
 async fn skipped_for_a_socket() {
     tokio::net::UnixStream::pair().unwrap();
 }
+
+/// No run of these ends within the budget, so the command must not say that they pass.
+mod next_to_a_heartbeat {
+    use super::*;
+
+    async fn heartbeat() {
+        loop {
+            time::sleep(Duration::from_millis(100)).await;
+        }
+    }
+
+    #[tokio::test]
+    async fn it_hangs() {
+        tokio::spawn(heartbeat());
+        std::future::pending::<()>().await;
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn it_panics_after_a_day() {
+        tokio::spawn(heartbeat());
+        time::sleep(Duration::from_secs(86_400)).await;
+        panic!("a day has passed");
+    }
+}
+
+/// Like `#[traced_test]`, the second attribute adds code that must run inside the checker.
+#[test]
+#[tokio::main(flavor = "current_thread")]
+async fn with_another_attribute() {
+    withdraw_twice(withdraw).await;
+}
