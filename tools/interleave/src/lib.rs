@@ -118,7 +118,7 @@ pub use models::{
 #[doc = include_str!("../README.md")]
 struct Readme;
 
-/// Runs the code on the library's page as doctests.
+// The same for the library's page. With a doc comment here, its `#[path]` would start in `src`.
 #[cfg(doctest)]
 #[doc = include_str!("../library.md")]
 struct LibraryPage;
