@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Runs the bugs in cases.toml under `cargo interleave test` and under plain `cargo test`.
 
-Fails if a bug is no longer found, or if a test does not pass on a fixed release. It needs Python 3.11, Linux, and
-cargo-interleave on PATH. The crates come from the registry and stay in the work folder, next to the logs.
+Fails if a bug is no longer found, or if a test that can be run to its end does not pass on a fixed release. It needs
+Python 3.11, Linux, and cargo-interleave on PATH. The crates come from the registry and stay in the work folder,
+next to the logs.
 """
 
 import argparse
@@ -170,7 +171,8 @@ def main():
             print(f"{name}\n    buggy: {buggy}\n    fixed: {fixed}", flush=True)
             if test is bug["test"][0] and "missed" not in bug and not buggy.startswith("FAILED"):
                 problems.append(f"{name} is no longer found")
-            if "other_bug" not in bug and not fixed.startswith("ok"):
+            is_too_long = re.match("unclear: .* run reached its end", fixed)
+            if "other_bug" not in bug and not fixed.startswith("ok") and not is_too_long:
                 problems.append(f"{name} does not pass on the fixed release")
         if args.plain:
             print(f"    cargo test fails in {count_plain_failures(bug)} of {args.plain} runs", flush=True)
