@@ -5,7 +5,7 @@
 //! its two searches.
 
 use std::fs::File;
-use std::hash::{BuildHasher as _, RandomState};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::io::Write as _;
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
@@ -19,7 +19,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use crate::args::{Args, MAX_DELAY, Mode, quote};
 use crate::report::{Coverage, Report, Summary, plural};
 use crate::tokio::MULTI_THREAD;
-use crate::{ARGS, FAILED, STATUS, status_byte, watchdog, wrapper};
+use crate::{ARGS, FAILED, SCRATCH, STATUS, status_byte, watchdog, wrapper};
 
 /// Longer test names do not move the column of results further to the right.
 const MAX_NAME_WIDTH: usize = 56;
@@ -124,14 +124,14 @@ impl Binary {
     fn command(&self, name: &str, folder: &TemporaryFolder) -> Command {
         let mut command = Command::new(&self.path);
         command.args(["--exact", name, "--include-ignored", "--nocapture", "--quiet"]);
-        command.env("TMPDIR", &folder.0);
+        command.env("TMPDIR", &folder.path);
         command
     }
 
     /// Explores one test in a process of its own, and returns what that process reports.
     fn explore(&self, name: &str, args: &Args) -> Result<Report> {
         let budget = args.budget;
-        let folder = TemporaryFolder::new()?;
+        let folder = TemporaryFolder::new(self, name)?;
         let mut command = self.command(name, &folder);
         command.env("INTERLEAVE_SEED", args.seed.to_string());
         let run_timeout = budget.saturating_mul(MAX_BUDGETS);
@@ -155,33 +155,47 @@ impl Binary {
 }
 
 /// The temporary folder of one test. Dropping it removes what the test has left there.
-struct TemporaryFolder(PathBuf);
+///
+/// A test may depend on the path, so that is the same every time. It is in the target directory,
+/// where `cargo clean` or the next run removes it if this process is killed.
+struct TemporaryFolder {
+    path: PathBuf,
+    /// Makes another command wait that runs the same test.
+    _lock: File,
+}
 
 impl TemporaryFolder {
-    fn new() -> Result<Self> {
-        let random = RandomState::new().hash_one(());
-        let path = env::temp_dir().join(format!("interleave-{:08x}", random as u32));
-        fs::create_dir(&path).with_context(|| format!("cannot create {}", path.display()))?;
-        Ok(Self(path))
+    fn new(binary: &Binary, test: &str) -> Result<Self> {
+        let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one((&binary.path, test));
+        let path = PathBuf::from(env::var(SCRATCH)?).join(format!("tmp/{hash:016x}"));
+        fs::create_dir_all(&path)?;
+        let lock = File::open(&path)?;
+        lock.lock()?;
+        Ok(Self { path, _lock: lock })
     }
 }
 
 impl Drop for TemporaryFolder {
     fn drop(&mut self) {
-        if let Err(error) = fs::remove_dir_all(&self.0) {
-            eprintln!("warning: cannot remove {}: {error}", self.0.display());
+        if fs::remove_dir_all(&self.path).is_err() {
+            // The test has made a folder read-only.
+            _ = Command::new("chmod").args(["-R", "u+rwx"]).arg(&self.path).status();
+            if let Err(error) = fs::remove_dir_all(&self.path) {
+                eprintln!("warning: cannot remove {}: {error}", self.path.display());
+            }
         }
     }
 }
 
 /// Runs a test under one schedule, and returns its exit status.
 fn replay(binary: &Binary, name: &str, schedule: &str) -> Result<u8> {
-    let folder = TemporaryFolder::new()?;
+    let folder = TemporaryFolder::new(binary, name)?;
     let status = binary.command(name, &folder).env("INTERLEAVE_REPLAY", schedule).status()?;
 
     let path = quote(&binary.path.to_string_lossy());
     let setting = |variable| Some(format!("{variable}={} ", env::var(variable).ok()?));
     let settings: String = [MAX_DELAY, MULTI_THREAD].into_iter().filter_map(setting).collect();
+    let settings = format!("{settings}TMPDIR={} ", quote(&folder.path.to_string_lossy()));
     let schedule = quote(schedule);
     println!("\nTo run this schedule in a debugger:");
     println!(
@@ -210,6 +224,9 @@ fn explore_all(binary: &Binary, args: &Args) -> Result<ExitCode> {
     }
     if summary.failed > 0 {
         return Ok(ExitCode::from(FAILED));
+    }
+    if tests.is_empty() {
+        return Ok(ExitCode::SUCCESS); // All are ignored.
     }
     record_status(summary.coverage() as u8)
 }

@@ -35,8 +35,8 @@ const ARGS: &str = "INTERLEAVE_ARGS";
 /// or print advice that does not apply.
 const STATUS: &str = "INTERLEAVE_STATUS";
 
-/// The variable that names the folder for traces and schedules that are too long to print.
-const FAILURES: &str = "INTERLEAVE_FAILURES";
+/// The variable that names `target/interleave`, where the harness puts long traces and temporary files.
+const SCRATCH: &str = "INTERLEAVE_SCRATCH";
 
 /// The exit status of `cargo test` when a test fails.
 const FAILED: u8 = 101;
@@ -110,7 +110,7 @@ fn run_cargo_test(words: &[String]) -> Result<ExitCode> {
     }
 
     let status = cargo.status().context("cannot run cargo")?;
-    final_exit_code(&args.mode, status, &status_file(&scratch))
+    final_exit_code(&args, status, &status_file(&scratch))
 }
 
 /// Makes `cargo` run every test binary through `program`, which then follows the command `words`.
@@ -123,7 +123,7 @@ fn use_as_test_runner(
 ) {
     cargo.arg(format!("--config=target.{target}.runner={}", json!([program, RUN_TESTS])));
     cargo.env(ARGS, json!(words).to_string());
-    cargo.env(FAILURES, scratch.join("failures")).env(STATUS, status_file(scratch));
+    cargo.env(SCRATCH, scratch).env(STATUS, status_file(scratch));
 }
 
 fn status_file(scratch: &Path) -> PathBuf {
@@ -145,7 +145,7 @@ fn use_as_rustc_wrapper(cargo: &mut Command, program: &Path, scratch: &Path, tar
 /// Combines cargo's exit status with those that the harness left in the [`STATUS`] file, and
 /// removes that file.
 fn final_exit_code(
-    mode: &Mode,
+    args: &Args,
     cargo_status: process::ExitStatus,
     status_file: &Path,
 ) -> Result<ExitCode> {
@@ -155,19 +155,23 @@ fn final_exit_code(
     if !cargo_status.success() {
         return Ok(exit_code(cargo_status));
     }
-    if let Mode::Replay { test, .. } = mode {
+    if let Mode::Replay { test, .. } = &args.mode {
         // Several binaries can have a test with this name.
         let worst = statuses.into_iter().max();
         return worst.map(ExitCode::from).with_context(|| format!("there is no test `{test}`"));
     }
 
-    let has = |coverage: Coverage| statuses.contains(&(coverage as u8));
-    ensure!(!has(Coverage::Unclear), "the result of some tests is unclear");
-    if has(Coverage::Explored) {
-        println!("{SCOPE}");
-    } else {
-        ensure!(!has(Coverage::Skipped), "tests were skipped, and none was explored");
+    if args.has("--no-run") || args.test_options.iter().any(|option| option == "--list") {
+        return Ok(ExitCode::SUCCESS);
     }
+    let has = |coverage: Coverage| statuses.contains(&(coverage as u8));
+    ensure!(!statuses.is_empty(), "no test was selected");
+    ensure!(!has(Coverage::Unclear), "the result of some tests is unclear");
+    ensure!(
+        has(Coverage::Explored) || !has(Coverage::Skipped),
+        "tests were skipped, and none was explored"
+    );
+    println!("{SCOPE}");
     Ok(ExitCode::SUCCESS)
 }
 

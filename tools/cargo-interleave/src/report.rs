@@ -9,7 +9,7 @@ use std::{env, fs};
 
 use anyhow::Result;
 
-use crate::FAILURES;
+use crate::SCRATCH;
 use crate::args::Args;
 
 /// A result that rests on fewer random schedules than this says why there were so few.
@@ -26,7 +26,7 @@ const MAX_ID_LENGTH: usize = 60;
 
 /// What a run in which no test has failed prints last.
 pub(crate) const SCOPE: &str = "\
-Schedules differ only at switch points: locks, atomics, channels, timers and sockets.
+Schedules differ only at switch points: locks, atomics, channels, timers and most socket calls.
 Races inside `Arc`, C code or files, and orderings weaker than SeqCst, were not explored.";
 
 /// What the checker found out about one test.
@@ -50,8 +50,6 @@ pub(crate) enum Report {
         schedules: usize,
         whole: usize,
     },
-    /// Not even its beginning ends in time.
-    TooSlow,
     /// It has neither passed nor failed, but something looked wrong.
     Unclear(String),
     /// It cannot be explored, for this reason.
@@ -95,7 +93,6 @@ impl Report {
             ["beginning", schedules, whole] => {
                 Self::Beginning { schedules: schedules.parse().ok()?, whole: whole.parse().ok()? }
             }
-            ["too-slow"] => Self::TooSlow,
             ["unclear", text] => Self::Unclear(text.to_owned()),
             ["skipped", reason] => Self::Skipped(reason.to_owned()),
             ["failed", preemptions, schedule, trace, full_trace] => Self::Failed(Failure {
@@ -134,7 +131,6 @@ impl Report {
                 if *schedules < FEW_SCHEDULES { "only " } else { "" },
                 plural(*schedules, "random schedule"),
             ),
-            Self::TooSlow => "skipped: it computes for longer than the budget allows".to_owned(),
             Self::Unclear(text) => format!("unclear: {text}"),
             Self::Skipped(reason) => format!("skipped: {reason}"),
             Self::Failed(Failure { preemptions: 0, .. }) => {
@@ -173,7 +169,7 @@ impl Report {
 
 /// Writes a text that is too long for the terminal to a file, and returns its path.
 fn save(test: &str, extension: &str, text: &str) -> Result<PathBuf> {
-    let folder = PathBuf::from(env::var(FAILURES)?);
+    let folder = PathBuf::from(env::var(SCRATCH)?).join("failures");
     fs::create_dir_all(&folder)?;
     let file = folder.join(format!("{}.{extension}", test.replace("::", "-")));
     fs::write(&file, format!("{text}\n"))?;
@@ -195,6 +191,8 @@ pub(crate) enum Coverage {
 #[derive(Default)]
 pub(crate) struct Summary {
     ok: usize,
+    /// How many of the `ok` tests had only one schedule.
+    one_schedule: usize,
     pub(crate) failed: usize,
     skipped: usize,
     single_threaded: usize,
@@ -216,8 +214,10 @@ impl Summary {
             Report::CurrentThread => self.current_thread += 1,
             Report::Exhaustive { .. } | Report::Random { .. } | Report::Beginning { .. } => {
                 self.ok += 1;
+                self.one_schedule +=
+                    usize::from(matches!(report, Report::Exhaustive { schedules: 1, .. }));
             }
-            Report::TooSlow | Report::Skipped(_) => self.skipped += 1,
+            Report::Skipped(_) => self.skipped += 1,
             Report::Unclear(_) => self.unclear += 1,
             Report::Failed(_) => self.failed += 1,
         }
@@ -234,7 +234,7 @@ impl Summary {
     pub(crate) const fn coverage(&self) -> Coverage {
         match self {
             Self { unclear: 1.., .. } => Coverage::Unclear,
-            Self { ok: 1.., .. } => Coverage::Explored,
+            _ if self.ok > self.one_schedule => Coverage::Explored,
             Self { skipped: 1.., .. } => Coverage::Skipped,
             _ => Coverage::Empty,
         }

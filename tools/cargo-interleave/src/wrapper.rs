@@ -121,7 +121,8 @@ fn compile_unit(rustc: &str, unit: &Unit<'_>, checker: &Checker) -> Result<ExitS
         return Ok(output.status);
     }
     // The races in the user's own libraries are what the tests are meant to find.
-    if !(unit.has_harness() || unit.is_program() || is_from_registry() || is_from_git()) {
+    let is_downloaded = is_from_registry() || is_from_git();
+    if !is_downloaded && !unit.has_harness() && !unit.is_program() {
         io::stderr().write_all(&output.stderr)?;
         bail!(
             "cannot explore `{}`, because it does not compile with the checker. If it does with \
@@ -167,17 +168,19 @@ fn is_uninstrumented(name: &str) -> bool {
         Some(prefix) => name.starts_with(prefix),
         None => name == listed,
     });
-    is_listed && is_from_registry() && is_dependency()
+    is_listed && is_from_registry()
 }
 
 /// Returns whether cargo has downloaded the crate from a registry, or `cargo vendor` has copied it.
 fn is_from_registry() -> bool {
     let folder = env::var("CARGO_MANIFEST_DIR").unwrap_or_default();
-    folder.contains("/registry/src/") || Path::new(&folder).join(".cargo-checksum.json").exists()
+    let is_vendored = Path::new(&folder).join(".cargo-checksum.json").exists();
+    is_dependency() && (folder.contains("/registry/src/") || is_vendored)
 }
 
 fn is_from_git() -> bool {
-    env::var("CARGO_MANIFEST_DIR").is_ok_and(|folder| folder.contains("/git/checkouts/"))
+    let folder = env::var("CARGO_MANIFEST_DIR").unwrap_or_default();
+    is_dependency() && folder.contains("/git/checkouts/")
 }
 
 /// Returns whether the crate is only a dependency of the packages that the user has selected.

@@ -197,7 +197,6 @@ fn tests_with_outside_effects_are_skipped() {
     let run = interleave("test skipped");
     run.assert(ERROR, &["tests were skipped, and none was explored"]);
     run.assert(ERROR, &["network skipped: it connects to 192.0.2.1:80, which is not a loopback"]);
-    run.assert(ERROR, &["database skipped: it seems to need a server outside the test"]);
     run.assert(ERROR, &["datagrams skipped: it uses UDP", "files skipped: it writes to /"]);
     run.assert(ERROR, &["system_call skipped: it blocks in a system call"]);
     run.assert(ERROR, &["its_allocator skipped: its global allocator uses"]);
@@ -207,6 +206,15 @@ fn tests_with_outside_effects_are_skipped() {
 #[test]
 fn a_skip_is_no_error_if_a_test_in_any_binary_was_explored() {
     interleave("test -- its_allocator two_threads").assert(PASSED, &["1 skipped", "1 ok"]);
+    interleave("test -- its_allocator last_owner").assert(ERROR, &["none was explored"]);
+}
+
+#[test]
+fn selecting_no_test_is_an_error() {
+    for filter in ["a_misspelled_name", "by_being_ignored"] {
+        interleave(&format!("test {filter}")).assert(ERROR, &["no test was selected"]);
+    }
+    interleave("test --no-run").assert(PASSED, &[]);
 }
 
 /// Runs `cargo interleave test` on the tests for which it once gave a wrong verdict.
@@ -227,7 +235,7 @@ fn a_pass_says_what_was_not_explored() {
 
 #[test]
 fn a_schedule_that_has_to_be_stopped_fails_if_the_first_one_passed() {
-    let run = verdicts("--budget 20 after_a_race::");
+    let run = verdicts("--budget 1 after_a_race::");
     run.assert(FAILED, &["0 ok, 3 failed", "crashed: endless loop", "see the report"]);
     run.assert(FAILED, &["had to stop this schedule, because it writes to /"]);
     verdicts("--budget 20 writes_elsewhere").replay().assert(FAILED, &["had to stop this"]);
@@ -239,10 +247,13 @@ fn an_unclear_result_is_an_error() {
     let cases = [
         ("blocks_only", "unclear: its first schedule passed, but under another one it blocks"),
         ("used_process", "unclear: it failed only in a process that had run it before"),
+        ("is_long_and", "unclear: its beginning passed once, but in another run it writes to"),
+        ("sleeps_in_a_loop", "unclear: no run reached its end in time"),
+        ("needs_a_database", "unclear: it failed, perhaps because it needs a server outside"),
         ("is_killed", "unclear: its process ended without a result (signal: 9"),
     ];
     for (test, verdict) in cases {
-        verdicts(&format!("--budget 20 {test}")).assert(ERROR, &[verdict]);
+        verdicts(test).assert(ERROR, &[verdict]);
     }
 }
 
@@ -261,14 +272,14 @@ fn the_code_that_another_attribute_adds_is_part_of_each_run() {
 #[test]
 fn each_run_may_write_only_to_an_empty_folder_which_is_removed() {
     let _turn = take_turn();
-    let temporary = target_dir().join("temporary");
-    _ = fs::remove_dir_all(&temporary);
-    fs::create_dir_all(&temporary).unwrap();
+    let kept = target_dir().join("kept");
+    fs::create_dir_all(kept.join("inner")).unwrap();
 
-    let run = run(command("test --test verdicts files::").env("TMPDIR", &temporary));
+    let run = run(command("test --test verdicts files::").env("KEPT", &kept));
 
-    run.assert(PASSED, &["in_the_temporary_folder ok", "1 ok, 0 failed, 4 skipped"]);
-    assert_eq!(fs::read_dir(temporary).unwrap().count(), 0);
+    run.assert(PASSED, &["in_the_temporary_folder ok", "1 ok, 0 failed, 5 skipped"]);
+    assert_eq!(fs::read_dir(target_dir().join("interleave/tmp")).unwrap().count(), 0);
+    assert!(kept.join("inner").exists());
     assert!(!Path::new(FIXTURE).join("never-written").exists());
 }
 

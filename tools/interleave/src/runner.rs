@@ -24,6 +24,7 @@ use std::fmt::Debug;
 use std::hint::black_box;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 use std::{env, fs, io};
 
@@ -82,21 +83,21 @@ pub fn run<T: TestResult + 'static>(test: fn() -> T, expected_panic: Option<&'st
     };
     let timeout = GIVE_UP_BASE + GIVE_UP_FACTOR * config.run_timeout;
     let scenario: Scenario = Arc::new(move || {
-        start_run(timeout);
+        start_run(timeout, config.budget);
         match expected_panic {
             Some(expected) => assert_panics(test, expected),
             None => test().assert_success(),
         }
         heap::check_writes();
-        process::note_pass();
     });
 
-    require_folder(files::prepare());
     if let Ok(id) = env::var("INTERLEAVE_REPLAY") {
+        require_folder(files::prepare());
         // A long ID is passed as the name of a file.
         replay(&config, fs::read_to_string(&id).unwrap_or(id).trim(), &scenario);
     }
     process::prepare();
+    require_folder(files::prepare());
     executor::AT_EARLY_END.get_or_init(|| crash::end_early);
 
     // Make one allocation to see whether the global allocator uses the checker's primitives. The
@@ -121,16 +122,23 @@ pub fn run<T: TestResult + 'static>(test: fn() -> T, expected_panic: Option<&'st
 
     // The first schedule may fail only because it needs something that the checker lacks.
     if run.index == 1
-        && let Some(reason) = run.failure().and_then(net::limitation)
+        && let Some(failure) = run.failure()
+        && let Some(reason) = net::limitation(failure)
     {
-        skip(&reason);
+        let failure = failure.lines().next().unwrap_or_default();
+        process::report(&["unclear", &format!("it failed, perhaps because {reason}: {failure}")]);
     }
     report_early(&run);
     report_failure(&search::failure::explain(&config, &scenario, run));
 }
 
 /// Resets what the runner knows about the previous run, if this process has made one.
-fn start_run(timeout: Duration) {
+fn start_run(timeout: Duration, budget: Duration) {
+    static HAS_RUN: AtomicBool = AtomicBool::new(false);
+    let has_run = HAS_RUN.swap(true, Relaxed);
+    if has_run {
+        process::note_pass(); // Any other ending would have stopped the search.
+    }
     if files::has_written() {
         // Files may still be open or locked, so leave the other runs to the second search.
         process::finish_child(&[]);
@@ -143,7 +151,7 @@ fn start_run(timeout: Duration) {
     process::clear_error_output();
     crash::install_handler();
     if process::is_exploring() {
-        crash::start_timer(timeout);
+        crash::start_timer(timeout, budget);
     }
     heap::reset(crash::end);
     threads_may_panic();
@@ -194,6 +202,9 @@ fn search_in_one_process(config: &Config, scenario: &Scenario) -> Option<Run> {
 /// Returns the run that has stopped a search, unless state that earlier runs left behind is to blame.
 fn check_in_new_process(config: &Config, scenario: &Scenario, run: Run) -> Option<Run> {
     let Some(message) = run.failure() else {
+        if let Some(shared) = process::shared() {
+            shared.has_passed_beginning.store(run.ending == Ending::Passed, Relaxed);
+        }
         let is_long = !matches!(run.ending, Ending::Diverged(_));
         return is_long.then_some(run);
     };
@@ -213,7 +224,9 @@ fn check_in_new_process(config: &Config, scenario: &Scenario, run: Run) -> Optio
 /// Reports a failure of the shared process. It stands unless a new process fails too.
 fn report_unrepeated(message: &str) {
     let message = message.lines().next().unwrap_or_default();
-    let text = format!("it failed only in a process that had run it before: {message}");
+    let text = format!(
+        "it failed only in a process that had run it before, probably because of a static: {message}"
+    );
     process::send(&["unclear", &text]);
 }
 

@@ -4,5 +4,5 @@
 /// makes to the C library.
 #[test]
 fn writes_a_file() {
-    std::fs::File::create("/dev/null").unwrap();
+    std::fs::File::create("/dev/full").unwrap();
 }

@@ -27,8 +27,8 @@ const HANDLER_STACK_SIZE: usize = 1024 * 1024;
 /// Addresses below this are a field of a null pointer.
 const NULL_PAGE_END: usize = 4096;
 
-/// A run is in an endless loop if it reaches no switch point for this long, plus [`STALL_FACTOR`]
-/// times as long as a whole run has taken.
+/// A run is in an endless loop if it reaches no switch point for this long, plus the budget, plus
+/// [`STALL_FACTOR`] times as long as the first run has taken.
 const MIN_STALL: Duration = Duration::from_secs(3);
 const STALL_FACTOR: u32 = 10;
 
@@ -36,6 +36,7 @@ const STALL_FACTOR: u32 = 10;
 #[derive(Clone, Copy)]
 struct Progress {
     timeout: Duration,
+    budget: Duration,
     elapsed: Duration,
     steps: Option<usize>,
     /// For how long `steps` has not changed.
@@ -75,9 +76,9 @@ pub(super) fn install_handler() {
 }
 
 /// Starts the timer for a run, which the checker gives up on after `timeout`.
-pub(super) fn start_timer(timeout: Duration) {
+pub(super) fn start_timer(timeout: Duration, budget: Duration) {
     let zero = Duration::ZERO;
-    PROGRESS.set(Some(Progress { timeout, elapsed: zero, steps: None, stalled: zero }));
+    PROGRESS.set(Some(Progress { timeout, budget, elapsed: zero, steps: None, stalled: zero }));
     let second = libc::timeval { tv_sec: 1, tv_usec: 0 };
     let timer = libc::itimerval { it_interval: second, it_value: second };
     // SAFETY: `timer` is valid for a read, and the old value need not be stored.
@@ -95,7 +96,8 @@ extern "C" fn check_progress(_signal: c_int, _info: *mut libc::siginfo_t, _conte
     progress.stalled = if is_stalled { progress.stalled + second } else { Duration::ZERO };
     PROGRESS.set(Some(progress));
 
-    let max_stall = process::first_pass().map(|time| MIN_STALL + STALL_FACTOR * time);
+    let max_stall =
+        process::first_pass().map(|time| MIN_STALL + progress.budget + STALL_FACTOR * time);
     if max_stall.is_some_and(|max_stall| progress.stalled >= max_stall) {
         if turns::is_over() {
             process::finish_child(&[]); // It is shuttle's cleanup that spins. See `end_early`.
@@ -104,7 +106,8 @@ extern "C" fn check_progress(_signal: c_int, _info: *mut libc::siginfo_t, _conte
     }
     if progress.elapsed > progress.timeout {
         prepare_to_die();
-        process::give_up(&format!("it computes for more than {} s", progress.timeout.as_secs()));
+        let seconds = progress.timeout.as_secs();
+        process::report(&["unclear", &format!("a run was still computing after {seconds} s")]);
     }
 }
 
@@ -117,12 +120,12 @@ pub(super) fn end(message: String) -> ! {
 
 /// Stops a run that does something which the checker does not allow, and skips the test.
 ///
-/// If another run has passed, only this schedule leads here. That is a failure, and gets a trace.
+/// If the first run has passed, only this schedule leads here. That is a failure, and gets a trace.
 pub(super) fn skip(reason: &str) -> ! {
     if process::first_pass().is_some() || !process::is_exploring() {
         end(format!("the checker had to stop this schedule, because {reason}"));
     }
-    process::report(&["skipped", reason])
+    process::give_up(reason)
 }
 
 /// Ends a child whose run has left threads behind, instead of letting shuttle clean them up.

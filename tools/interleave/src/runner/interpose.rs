@@ -140,6 +140,7 @@ pub(super) use guard;
 guard! {
     fn kill(process: c_int, signal: c_int) => skip("it sends a signal");
     fn raise(signal: c_int) => skip("it sends a signal");
+    fn system(command: Pointer) => skip("it starts a process");
     fn fork() => skip("it starts a process");
     fn posix_spawnp(
         pid: Pointer, file: Pointer, actions: Pointer, attributes: Pointer, args: Pointer, env: Pointer

@@ -62,14 +62,13 @@ pub(super) fn pause_time() {
     with(|kernel| kernel.is_time_paused = true);
 }
 
-/// Says why the model cannot run the test, if that explains the failure of its first schedule.
+/// Says what the model lacks, if that may explain the failure of its first schedule.
 pub(super) fn limitation(failure: &str) -> Option<String> {
     if failure.contains("Bad file descriptor") {
         return Some("it passes a socket directly to the kernel, as async-std and smol do".into());
     }
     let port = process::shared()?.absent_port.load(Relaxed);
-    let reason = "it seems to need a server outside the test, and fails without one";
-    (port != 0).then(|| format!("{reason} on port {port}"))
+    (port != 0).then(|| format!("it needs a server outside the test on port {port}"))
 }
 
 /// Calls `work` without a switch point, and wakes the threads that are blocked on what it changed.

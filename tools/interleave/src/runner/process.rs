@@ -43,8 +43,10 @@ struct Settings {
 
 /// What the children tell each other and their parent, even if they are killed afterwards.
 pub(super) struct Shared {
-    /// How many microseconds the first run that passed to its end took, or 0 if none has.
+    /// How many microseconds the first run took, once it has passed to its end. Otherwise 0.
     first_pass: AtomicU64,
+    /// Whether the first run of a long test has passed until it was cut off.
+    pub(super) has_passed_beginning: AtomicBool,
     /// The last port that a run has connected to although nothing ever listened there, or 0.
     pub(super) absent_port: AtomicU16,
 }
@@ -86,7 +88,7 @@ pub(super) fn shared() -> Option<&'static Shared> {
     SETTINGS.get().map(|settings| settings.shared)
 }
 
-/// Records that a run has passed to its end.
+/// Records that the first run has passed to its end.
 pub(super) fn note_pass() {
     if let Some(shared) = shared()
         && first_pass().is_none()
@@ -96,7 +98,7 @@ pub(super) fn note_pass() {
     }
 }
 
-/// Returns how long the first run that passed to its end took, if there has been one.
+/// Returns how long the first run took, if it has passed to its end.
 pub(super) fn first_pass() -> Option<Duration> {
     let microseconds = shared()?.first_pass.load(Relaxed);
     (microseconds > 0).then(|| Duration::from_micros(microseconds))
@@ -116,6 +118,9 @@ pub(super) fn is_reused() -> bool {
 pub(super) fn give_up(reason: &str) -> ! {
     if first_pass().is_some() {
         report(&["unclear", &format!("its first schedule passed, but under another one {reason}")]);
+    }
+    if shared().is_some_and(|shared| shared.has_passed_beginning.load(Relaxed)) {
+        report(&["unclear", &format!("its beginning passed once, but in another run {reason}")]);
     }
     report(&["skipped", reason])
 }
@@ -139,11 +144,8 @@ pub(super) fn last_error_output() -> String {
 }
 
 /// Discards everything that is written to stderr from now on.
-///
-/// `/dev/null` is opened for reading, because `files` skips a test that opens a file for writing.
-/// Writes to it then fail, which std ignores for stderr.
 pub(super) fn close_stderr() {
-    if let Ok(null) = File::open("/dev/null") {
+    if let Ok(null) = File::create("/dev/null") {
         // SAFETY: both descriptors are open.
         unsafe { libc::dup2(null.as_raw_fd(), io::stderr().as_raw_fd()) };
     }
@@ -188,7 +190,7 @@ pub(super) fn in_child(work: &mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, Str
     if is_blocked {
         // SAFETY: `kill` has no preconditions. The child has not been waited for, so the ID is its own.
         unsafe { libc::kill(child, libc::SIGKILL) };
-        give_up("it blocks in a system call, as async-std and smol do to wait for I/O");
+        give_up("it blocks in a system call, such as for a file lock or for I/O on async-std");
     }
     let mut result = Vec::new();
     reader.read_to_end(&mut result).expect("the pipe can be read");

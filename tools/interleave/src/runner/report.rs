@@ -37,9 +37,12 @@ pub(super) fn report_outcome(start: Duration, outcome: &Outcome) -> ! {
         Outcome::Failed(schedule) => report_failure(schedule),
         Outcome::Unclear(text) => report(&["unclear", text]),
         Outcome::Nondeterministic(difference) => {
-            report(&["skipped", &format!("it is not deterministic: {difference}")])
+            report(&["unclear", &format!("it is not deterministic: {difference}")])
         }
-        Outcome::TooSlow => report(&["too-slow"]),
+        Outcome::TooSlow => report(&[
+            "unclear",
+            "no run reached its end in time, so it may hang, or need a larger budget",
+        ]),
     }
 }
 
