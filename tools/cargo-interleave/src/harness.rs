@@ -17,7 +17,7 @@ use std::{env, fs, thread};
 use anyhow::{Context as _, Result, bail, ensure};
 
 use crate::args::{Args, MAX_DELAY, Mode, quote};
-use crate::report::{Coverage, Report, Summary, plural};
+use crate::report::{Coverage, Finding, Report, Summary, plural};
 use crate::tokio::MULTI_THREAD;
 use crate::{ARGS, FAILED, SCRATCH, STATUS, status_byte, watchdog, wrapper};
 
@@ -129,7 +129,7 @@ impl Binary {
     }
 
     /// Explores one test in a process of its own, and returns what that process reports.
-    fn explore(&self, name: &str, args: &Args) -> Result<Report> {
+    fn explore(&self, name: &str, args: &Args) -> Result<Finding> {
         let budget = args.budget;
         let folder = TemporaryFolder::new(self, name)?;
         let mut command = self.command(name, &folder);
@@ -142,15 +142,15 @@ impl Binary {
         command.stdout(Stdio::null()).stderr(Stdio::piped());
         let timeout = budget.saturating_mul(WATCHDOG_BUDGETS).saturating_add(START_TIMEOUT);
         let Some(output) = watchdog::run(&mut command, timeout)? else {
-            return Ok(Report::Unclear(format!("it did not end within {} s", timeout.as_secs())));
+            let report = Report::Unclear(format!("it did not end within {} s", timeout.as_secs()));
+            return Ok(Finding::parse("", report));
         };
-        let report = Report::parse(&String::from_utf8_lossy(&output.stderr));
-        let status = output.status;
-        Ok(match report {
-            Some(report) => report,
-            None if status.success() => Report::Skipped("it ran without the checker".to_owned()),
-            None => Report::Unclear(format!("its process ended without a result ({status})")),
-        })
+        let without_report = if output.status.success() {
+            Report::Skipped("it ran without the checker".to_owned())
+        } else {
+            Report::Unclear(format!("its process ended without a result ({})", output.status))
+        };
+        Ok(Finding::parse(&String::from_utf8_lossy(&output.stderr), without_report))
     }
 }
 
@@ -254,9 +254,10 @@ fn explore_in_parallel(
         }
         drop(sender);
         for (name, result) in results {
-            let report = result?;
-            summary.count(&report);
-            if let Some(verdict) = report.verdict() {
+            let finding = result?;
+            let report = &finding.report;
+            summary.count(report);
+            if let Some(verdict) = finding.verdict() {
                 println!("{name:width$}  {verdict}");
             }
             if let Some(details) = report.details(&format!("{crate_name}::{name}"), args)? {

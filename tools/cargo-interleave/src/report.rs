@@ -29,7 +29,31 @@ pub(crate) const SCOPE: &str = "\
 Schedules differ only at switch points: locks, atomics, channels, timers and most socket calls.
 Races inside `Arc`, C code or files, and orderings weaker than SeqCst, were not explored.";
 
-/// What the checker found out about one test.
+/// All that is known about one test.
+pub(crate) struct Finding {
+    pub(crate) report: Report,
+    has_written_files: bool,
+}
+
+impl Finding {
+    /// Takes what the test's process wrote to stderr, and the report to use if that contains none.
+    pub(crate) fn parse(stderr: &str, otherwise: Report) -> Self {
+        let has_written_files = stderr.contains("interleave-report\0wrote-files\0");
+        Self { report: Report::parse(stderr).unwrap_or(otherwise), has_written_files }
+    }
+
+    /// Returns the line that follows the test's name. Single-threaded tests are only counted.
+    pub(crate) fn verdict(&self) -> Option<String> {
+        let mut verdict = self.report.verdict()?;
+        // Threads never switch at a file operation, so a pass says nothing about those.
+        if self.has_written_files && verdict.starts_with("ok") {
+            verdict += ", but races on its files were not explored";
+        }
+        Some(verdict)
+    }
+}
+
+/// How the search of one test has ended.
 pub(crate) enum Report {
     /// The test uses one thread, so there is nothing to explore.
     SingleThreaded,
@@ -68,7 +92,7 @@ pub(crate) struct Failure {
 impl Report {
     /// Parses what `interleave::runner` wrote, which can be several reports. Later ones know more,
     /// but none takes a failure back.
-    pub(crate) fn parse(stderr: &str) -> Option<Self> {
+    fn parse(stderr: &str) -> Option<Self> {
         let reports = stderr.split("interleave-report\0").skip(1).filter_map(Self::parse_one);
         reports.max_by_key(|report| match report {
             Self::Failed(_) => 2,
@@ -105,8 +129,7 @@ impl Report {
         })
     }
 
-    /// Returns the line that follows the test's name. Single-threaded tests are only counted.
-    pub(crate) fn verdict(&self) -> Option<String> {
+    fn verdict(&self) -> Option<String> {
         Some(match self {
             Self::SingleThreaded | Self::CurrentThread => return None,
             Self::Exhaustive { schedules: 1, .. } => {

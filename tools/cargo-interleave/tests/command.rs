@@ -278,6 +278,7 @@ fn each_run_may_write_only_to_an_empty_folder_which_is_removed() {
     let run = run(command("test --test verdicts files::").env("KEPT", &kept));
 
     run.assert(PASSED, &["in_the_temporary_folder ok", "1 ok, 0 failed, 5 skipped"]);
+    run.assert(PASSED, &["but races on its files were not explored"]);
     assert_eq!(fs::read_dir(target_dir().join("interleave/tmp")).unwrap().count(), 0);
     assert!(kept.join("inner").exists());
     assert!(!Path::new(FIXTURE).join("never-written").exists());

@@ -22,6 +22,7 @@ use libc::{AT_FDCWD, mode_t};
 
 use super::crash::skip;
 use super::interpose::{Pointer, guard, is_in_test, original};
+use super::process;
 
 type Name = *const c_char;
 
@@ -191,4 +192,7 @@ fn check(paths: &[impl AsRef<Path>]) {
         }
     }
     HAS_WRITTEN.store(true, Relaxed);
+    if let Some(shared) = process::shared() {
+        shared.has_written.store(true, Relaxed);
+    }
 }

@@ -47,6 +47,8 @@ pub(super) struct Shared {
     first_pass: AtomicU64,
     /// Whether the first run of a long test has passed until it was cut off.
     pub(super) has_passed_beginning: AtomicBool,
+    /// Whether any run has changed a file.
+    pub(super) has_written: AtomicBool,
     /// The last port that a run has connected to although nothing ever listened there, or 0.
     pub(super) absent_port: AtomicU16,
 }

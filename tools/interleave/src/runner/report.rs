@@ -1,5 +1,6 @@
 //! Words the result of a test for the command, whose own `report.rs` parses it, or for a replay.
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use super::process::{self, report};
@@ -21,6 +22,9 @@ pub(super) fn report_early(run: &Run) {
 
 /// Reports the outcome of a search that began at the stopwatch reading `start`.
 pub(super) fn report_outcome(start: Duration, outcome: &Outcome) -> ! {
+    if process::shared().is_some_and(|shared| shared.has_written.load(Relaxed)) {
+        process::send(&["wrote-files"]);
+    }
     match outcome {
         Outcome::SingleThreaded => report(&["single-threaded"]),
         Outcome::Exhaustive { schedules, preemptions } => {
