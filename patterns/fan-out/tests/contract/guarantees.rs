@@ -41,6 +41,16 @@ async fn as_many_items_run_at_once_as_the_limit_allows() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_size_hint_of_the_items_does_not_lower_the_limit() {
+    // This iterator reports at least one item, and has four.
+    let items = [1].into_iter().chain([1, 1, 0, 1].into_iter().filter(|seconds| *seconds > 0));
+    let start = Instant::now();
+
+    assert_eq!(finish(fan_out(items, 4, sleep_seconds)).await, [1; 4]);
+    assert_eq!(start.elapsed().as_secs(), 1);
+}
+
+#[tokio::test(start_paused = true)]
 async fn waiting_items_start_in_order_when_several_slots_become_free_at_once() {
     let start = Instant::now();
     let work = |seconds| async move {

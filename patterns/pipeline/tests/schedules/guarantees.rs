@@ -7,6 +7,7 @@
 //!
 //! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
+use std::cell::OnceCell;
 use std::iter;
 use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
@@ -183,22 +184,48 @@ fn dropping_the_stage_stops_threads_that_wait_for_capacity() {
 }
 
 #[test]
-fn dropping_the_stage_drops_the_results_on_both_sides_of_a_running_item() {
-    holds(0, || {
-        let (releases, input): (Vec<_>, Vec<_>) = (0..3).map(|_| sync_channel(1)).unzip();
-        let (_requests, blocked) = sync_channel(1);
-        let input = input.into_iter().map(Ok).chain(blocked);
-        let result = Arc::new(());
-        releases[0].send(Arc::clone(&result)).unwrap();
-        releases[2].send(Arc::clone(&result)).unwrap();
-        let limits = Limits { workers: 2, capacity: 4 };
-        let results = calm(|| stage(input, limits, |result| result.recv()));
+fn a_full_stage_that_is_dropped_reads_no_further_item() {
+    let schedules = holds(1, || {
+        let reads = Arc::new(AtomicUsize::new(0));
+        let counter = Arc::clone(&reads);
+        let input = iter::repeat_with(move || Number::Ok(counter.fetch_add(1, SeqCst)));
+        let results = calm(|| {
+            let results = stage(input, Limits { workers: 1, capacity: 1 }, Ok);
+            until_others_wait();
+            results
+        });
+        let before = reads.load(SeqCst);
 
-        // Item 1 still waits to be told its result, and the input is blocked.
-        until_others_wait();
+        // Discarding the results frees capacity, for which a thread is waiting.
         drop(results);
-        assert_eq!(Arc::strong_count(&result), 1);
+        until_others_wait();
+        assert_eq!(reads.load(SeqCst), before);
     });
+    assert!(schedules > 1, "{schedules}");
+}
+
+#[test]
+fn dropping_the_stage_drops_the_results_on_both_sides_of_a_running_item() {
+    for input_has_ended in [false, true] {
+        holds(0, move || {
+            let (releases, input): (Vec<_>, Vec<_>) = (0..3).map(|_| sync_channel(1)).unzip();
+            let (requests, rest) = sync_channel(1);
+            if input_has_ended {
+                drop(requests);
+            }
+            let input = input.into_iter().map(Ok).chain(rest);
+            let result = Arc::new(());
+            releases[0].send(Arc::clone(&result)).unwrap();
+            releases[2].send(Arc::clone(&result)).unwrap();
+            let limits = Limits { workers: 2, capacity: 4 };
+            let results = calm(|| stage(input, limits, |result| result.recv()));
+
+            // Item 1 still waits to be told its result, and the input is blocked or has ended.
+            until_others_wait();
+            drop(results);
+            assert_eq!(Arc::strong_count(&result), 1);
+        });
+    }
 }
 
 #[test]
@@ -253,6 +280,25 @@ impl Drop for Buffer {
     fn drop(&mut self) {
         let _ = self.0.send(());
     }
+}
+
+/// A thread drops its thread-local values when it exits, which is after it has dropped the input.
+#[test]
+fn the_thread_that_read_the_input_has_exited_when_the_results_end() {
+    std::thread_local!(static BUFFER: OnceCell<Buffer> = const { OnceCell::new() });
+
+    let schedules = holds(1, || {
+        let (release, available) = sync_channel(1);
+        let input = iter::once_with(move || {
+            BUFFER.with(|buffer| _ = buffer.set(Buffer(release)));
+            Number::Ok(0)
+        });
+        let results = stage(input, Limits { workers: 1, capacity: 1 }, Ok);
+
+        assert_eq!(results.count(), 1);
+        assert_eq!(available.try_recv(), Ok(()));
+    });
+    assert!(schedules > 1, "{schedules}");
 }
 
 #[test]

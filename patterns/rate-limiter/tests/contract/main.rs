@@ -65,3 +65,20 @@ mod channel_cancellation;
 mod keyed;
 #[path = "mistakes.rs"]
 mod wrong_on_purpose;
+
+/// A task that has used up its budget has to yield, so even a call on a full bucket can be cancelled.
+#[tokio::test(start_paused = true)]
+async fn a_call_that_is_cancelled_while_it_yields_takes_no_token_in_the_lock_variant() {
+    use rate_limiter::lock::{Rate, RateLimiter};
+    use tokio::task::coop::{consume_budget, has_budget_remaining};
+
+    let limiter = RateLimiter::new(Rate::per_second(1));
+    while has_budget_remaining() {
+        consume_budget().await;
+    }
+
+    let mut call = tokio_test::task::spawn(limiter.acquire());
+    assert!(call.poll().is_pending());
+    drop(call);
+    assert_eq!(limiter.available_tokens(), 1);
+}

@@ -1,16 +1,17 @@
-//! A stress test of the readers-writer lock on real threads.
+//! Stress tests of the readers-writer lock on real threads.
 //!
 //! Threads read, increment and panic at random. Reads and increments take two steps, so a write
 //! that overlaps one shows up as a changed value or a lost increment.
 //!
-//! It repeats short rounds for 0.1 seconds. Set `STRESS_SECONDS` for a longer run.
+//! Each test repeats short rounds for 0.1 seconds. Set `STRESS_SECONDS` for a longer run.
 //!
 //! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::Barrier;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
-use std::{env, thread};
+use std::{env, hint, thread};
 
 use super::variant::RwLock;
 use crate::with_timeout;
@@ -19,8 +20,7 @@ const OPERATIONS_PER_THREAD: usize = 30;
 
 #[test]
 fn random_operations_never_overlap_a_write_or_lose_one() {
-    let seconds = env::var("STRESS_SECONDS").map_or(0.1, |text| text.parse().unwrap());
-    let end = Instant::now() + Duration::from_secs_f64(seconds);
+    let end = deadline();
 
     // Short rounds, because a lost wakeup only shows once the other threads have stopped.
     while Instant::now() < end {
@@ -36,6 +36,44 @@ fn random_operations_never_overlap_a_write_or_lose_one() {
             assert_eq!(lock.read().load(Relaxed), writes.into_inner());
         });
     }
+}
+
+/// Each reader may take the other for the last one. If it decides that by the count of an `Arc`, the
+/// schedule tests miss the race, because they never switch threads there.
+#[test]
+fn a_writer_is_woken_when_two_readers_leave_at_the_same_moment() {
+    let end = deadline();
+    while Instant::now() < end {
+        with_timeout(|| {
+            let lock = RwLock::new(());
+            let holding = Barrier::new(3);
+            let leaving = AtomicU64::new(0);
+            let read = || {
+                let _guard = lock.read();
+                holding.wait();
+                // This succeeds until the writer is waiting.
+                while lock.try_read().is_some() {
+                    thread::yield_now();
+                }
+                // A barrier would wake the readers one after the other.
+                leaving.fetch_add(1, Relaxed);
+                while leaving.load(Relaxed) < 2 {
+                    hint::spin_loop();
+                }
+            };
+            thread::scope(|scope| {
+                scope.spawn(read);
+                scope.spawn(read);
+                holding.wait();
+                drop(lock.write());
+            });
+        });
+    }
+}
+
+fn deadline() -> Instant {
+    let seconds = env::var("STRESS_SECONDS").map_or(0.1, |text| text.parse().unwrap());
+    Instant::now() + Duration::from_secs_f64(seconds)
 }
 
 fn run_operations(lock: &RwLock<AtomicU64>, writes: &AtomicU64) {

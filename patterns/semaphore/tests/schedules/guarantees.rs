@@ -167,6 +167,19 @@ fn the_loser_of_a_race_for_the_last_permit_releases_nothing() {
 }
 
 #[test]
+fn an_attempt_that_fails_halfway_keeps_no_permits() {
+    let schedules = holds(2, || {
+        let semaphore = Semaphore::new(2);
+        let other = spawn(&semaphore, |semaphore| drop(semaphore.try_acquire_many(2)));
+        drop(semaphore.try_acquire_many(2));
+
+        other.join().unwrap();
+        assert_eq!(semaphore.available_permits(), 2);
+    });
+    assert!(schedules > 2);
+}
+
+#[test]
 fn a_hopeless_attempt_does_not_make_another_one_fail() {
     let schedules = holds(2, || {
         let semaphore = Semaphore::new(2);

@@ -101,6 +101,18 @@ fn an_idle_worker_starts_a_job_while_the_other_is_blocked() {
 }
 
 #[test]
+fn try_submit_succeeds_while_the_queue_has_free_space() {
+    let schedules = holds(2, || {
+        let pool = Pool::new(Limits { workers: 1, capacity: 2 }).unwrap();
+
+        // The worker uses the queue at the same time, which is no reason to reject a job.
+        assert!(pool.try_submit(|| ()).is_ok());
+        assert!(pool.try_submit(|| ()).is_ok());
+    });
+    assert!(schedules > 10, "{schedules}");
+}
+
+#[test]
 fn two_callers_cannot_both_take_the_last_place_in_the_queue() {
     let schedules = holds(1, || {
         let pool = Pool::new(Limits { workers: 1, capacity: 1 }).unwrap();
