@@ -274,12 +274,14 @@ fn each_run_may_write_only_to_an_empty_folder_which_is_removed() {
     let _turn = take_turn();
     let kept = target_dir().join("kept");
     fs::create_dir_all(kept.join("inner")).unwrap();
+    let folders = target_dir().join("interleave/tmp");
+    _ = fs::remove_dir_all(&folders); // An interrupted run of these tests leaves its folder behind.
 
     let run = run(command("test --test verdicts files::").env("KEPT", &kept));
 
     run.assert(PASSED, &["in_the_temporary_folder ok", "1 ok, 0 failed, 5 skipped"]);
     run.assert(PASSED, &["but races on its files were not explored"]);
-    assert_eq!(fs::read_dir(target_dir().join("interleave/tmp")).unwrap().count(), 0);
+    assert_eq!(fs::read_dir(folders).unwrap().count(), 0);
     assert!(kept.join("inner").exists());
     assert!(!Path::new(FIXTURE).join("never-written").exists());
 }
