@@ -42,7 +42,7 @@ async fn as_many_items_run_at_once_as_the_limit_allows() {
 
 #[tokio::test(start_paused = true)]
 async fn the_size_hint_of_the_items_does_not_lower_the_limit() {
-    // This iterator reports at least one item, and has four.
+    // The lower bound of its `size_hint` is 1, but it has four items.
     let items = [1].into_iter().chain([1, 1, 0, 1].into_iter().filter(|seconds| *seconds > 0));
     let start = Instant::now();
 

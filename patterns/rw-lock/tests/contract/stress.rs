@@ -38,8 +38,8 @@ fn random_operations_never_overlap_a_write_or_lose_one() {
     }
 }
 
-/// Each reader may take the other for the last one. If it decides that by the count of an `Arc`, the
-/// schedule tests miss the race, because they never switch threads there.
+/// In a wrong lock, each reader leaves the wakeup to the other. If the lock finds the last reader by
+/// the count of an `Arc`, the schedule tests miss that, because they never switch threads there.
 #[test]
 fn a_writer_is_woken_when_two_readers_leave_at_the_same_moment() {
     let end = deadline();
@@ -55,7 +55,7 @@ fn a_writer_is_woken_when_two_readers_leave_at_the_same_moment() {
                 while lock.try_read().is_some() {
                     thread::yield_now();
                 }
-                // A barrier would wake the readers one after the other.
+                // Spin, so that both leave at once. A barrier would wake one after the other.
                 leaving.fetch_add(1, Relaxed);
                 while leaving.load(Relaxed) < 2 {
                     hint::spin_loop();
