@@ -144,7 +144,7 @@ fn transfer(coordinator: SocketAddr, request: &Transfer) -> Result<(), BoxError>
 fn describe(bank: SocketAddr) -> Result<String, BoxError> {
     let Account { balance, reserved } = call(bank, &Request::Read)?;
     let in_doubt: Vec<TxId> = call(bank, &Request::InDoubt)?;
-    Ok(format!("balance {balance}, reserved {reserved}, in doubt {}", in_doubt.len()))
+    Ok(format!("balance {balance}, reserved {reserved}, transfers in doubt {}", in_doubt.len()))
 }
 
 fn is_settled(bank: SocketAddr) -> bool {

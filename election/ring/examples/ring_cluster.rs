@@ -160,7 +160,8 @@ fn wait_for_leader(id: NodeId, addresses: &[SocketAddr]) -> Result<Token> {
         thread::sleep(Duration::from_millis(100));
         let Some(token) = ask(&addresses[0]) else { continue };
         if token.id == id && addresses.iter().all(|address| ask(address) == Some(token)) {
-            println!("All running nodes follow node {id}, with token ({}, {id}).", token.epoch);
+            let shown = format!("(epoch {}, id {id})", token.epoch);
+            println!("All running nodes follow node {id}, with fencing token {shown}.");
             return Ok(token);
         }
     }

@@ -32,7 +32,9 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let limiter = RateLimiter::new(Rate::per_second(40));
     let with = send_requests(&url, Some(limiter)).await?;
 
-    println!("Then the client sends without waiting:");
+    #[expect(clippy::disallowed_methods, reason = "the server counts the last second's requests")]
+    tokio::time::sleep(SECOND).await;
+    println!("A second later, the client sends without waiting:");
     let without = send_requests(&url, None).await?;
 
     println!("Of {REQUESTS}, {with} were rejected with waiting, and {without} without.");
