@@ -6,7 +6,7 @@
 use std::path::Path;
 use std::{env, fs};
 
-const PAGES: [&str; 8] = [
+const PAGES: [&str; 9] = [
     "threads",
     "arc-mutex",
     "send-sync",
@@ -15,6 +15,7 @@ const PAGES: [&str; 8] = [
     "condvar",
     "deadlock",
     "async-basics",
+    "await",
 ];
 
 const PAUSED_MAIN: &str = r#"#[tokio::main(flavor = "current_thread", start_paused = true)]"#;
@@ -46,6 +47,7 @@ fn test_module(name: &str, text: &str) -> String {
     let output = output.unwrap_or_default();
 
     let program = program.replace("#[tokio::main]", PAUSED_MAIN);
+    let program = program.replace(r#"#[tokio::main(flavor = "current_thread")]"#, PAUSED_MAIN);
     format!(
         "mod {name} {{
             {program}

@@ -32,5 +32,8 @@ pub mod deadlock {}
 #[doc = include_str!("../../../docs/async-basics.md")]
 pub mod async_basics {}
 
+#[doc = include_str!("../../../docs/await.md")]
+pub mod how_await_works {}
+
 #[doc = include_str!("../../../docs/faq.md")]
 pub mod faq {}

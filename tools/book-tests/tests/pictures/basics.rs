@@ -4,8 +4,11 @@
 //! then turns them into a timeline, and fails if that differs from the stored SVG file. Times are in
 //! milliseconds. The sleeps are those of the program, and its short steps are stretched to be visible.
 
+use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::{Arc, Mutex, mpsc};
-use std::thread;
+use std::task::{Context, Poll, Wake, Waker};
+use std::thread::{self, Thread};
 
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
@@ -13,8 +16,8 @@ use tokio::time::{advance, sleep, timeout};
 
 use super::ms;
 use super::threads::{with_paused_clock, work};
-use super::timeline::Shape::{Bar, Dot, DottedLine};
-use super::timeline::{add_lanes, draw, now, record, record_while};
+use super::timeline::Shape::{self, Bar, BlueArrow, Dot, DottedLine, GrayArrow, OrangeArrow};
+use super::timeline::{add_lanes, draw, now, record, record_message, record_while};
 
 /// The main thread spawns three threads, and waits for the slowest.
 #[test]
@@ -144,4 +147,78 @@ async fn async_basics() {
     };
     join_all(["task 1", "task 2", "task 3"].map(fetch)).await;
     draw("async-basics", &[(Bar, "running on the thread"), (DottedLine, "waiting at an await")]);
+}
+
+/// `block_on` polls a future that awaits two timers, and parks its thread until each of them wakes it.
+#[test]
+fn how_await_works() {
+    struct Unpark(Thread);
+
+    impl Wake for Unpark {
+        fn wake(self: Arc<Self>) {
+            self.0.unpark();
+        }
+    }
+
+    fn arrow(from: &str, to: &str, shape: Shape) {
+        let start = now();
+        thread::sleep(ms(8));
+        record_message(from, to, shape, start);
+    }
+
+    async fn timer() {
+        let end = now() + ms(100);
+        poll_fn(|context| {
+            let start = now();
+            if start >= end {
+                return Poll::Ready(());
+            }
+            let waker = context.waker().clone();
+            thread::spawn(move || {
+                thread::sleep(end.saturating_sub(start));
+                record("timer thread", DottedLine, start);
+                arrow("timer thread", "block_on", OrangeArrow);
+                waker.wake();
+            });
+            Poll::Pending
+        })
+        .await;
+    }
+
+    async fn make_tea() {
+        for _ in 0..2 {
+            work("make_tea", 25);
+            timer().await;
+        }
+        work("make_tea", 25);
+    }
+
+    with_paused_clock(|| {
+        add_lanes(["make_tea", "block_on", "timer thread"]);
+        let waker = Waker::from(Arc::new(Unpark(thread::current())));
+        let mut future = pin!(make_tea());
+        loop {
+            arrow("block_on", "make_tea", BlueArrow);
+            let poll = future.as_mut().poll(&mut Context::from_waker(&waker));
+            if poll.is_ready() {
+                thread::sleep(ms(8));
+                record("block_on", Dot, now());
+                break;
+            }
+            arrow("make_tea", "block_on", GrayArrow);
+            let start = now();
+            thread::park();
+            record("block_on", DottedLine, start);
+        }
+
+        let legend = [
+            (BlueArrow, "poll"),
+            (GrayArrow, "Pending"),
+            (OrangeArrow, "wake"),
+            (Dot, "Ready"),
+            (Bar, "running"),
+            (DottedLine, "thread is blocked"),
+        ];
+        draw("await", &legend);
+    });
 }
