@@ -1,6 +1,16 @@
 // Small additions to every page.
 'use strict';
 
+// The first press of Tab reaches a link that skips the sidebar. It leaves the URL's fragment to the game and the lab.
+document.body.insertAdjacentHTML('afterbegin', '<a class="cb-skip" href="#mdbook-content">Skip to the text</a>');
+document.querySelector('.cb-skip').addEventListener('click', event => {
+    event.preventDefault();
+    const main = document.querySelector('main');
+    main.tabIndex = -1;
+    main.focus();
+    main.addEventListener('blur', () => main.removeAttribute('tabindex'), { once: true });
+});
+
 // The picture of a run plays once when it scrolls into view. Moving the pointer over it moves through time.
 const runObserver = new IntersectionObserver(entries => {
     for (const { target, isIntersecting } of entries) target.classList.toggle('cb-plays', isIntersecting);

@@ -14,7 +14,7 @@ use mdbook_renderer::book::{Book, BookItem, Chapter};
 use mdbook_renderer::config::Config;
 use mdbook_renderer::{RenderContext, Renderer as _};
 
-use crate::contents::{self, FRONT_PAGE};
+use crate::contents::{self, FRONT_PAGE, SUBPAGES};
 use crate::html::{self, Site};
 use crate::repository::{files, path_to_root, with_slashes};
 use crate::source::{self, Page};
@@ -29,20 +29,29 @@ pub(crate) fn render(root: &Path) -> anyhow::Result<Site> {
     let mut linked = LinkedFiles::default();
     let mut items = Vec::new();
     let mut listed = Vec::new();
+    let mut read = |path: &Path| {
+        let chapter = chapter(root, path, &mut linked);
+        let chapter = chapter.with_context(|| format!("cannot show {}", path.display()))?;
+        let url = path.with_extension("html").display().to_string();
+        listed.push(ListedPage { title: chapter.name.clone(), url });
+        anyhow::Ok(chapter)
+    };
     for part in contents::parts(root)? {
         items.extend(part.title.map(BookItem::PartTitle));
         for path in part.pages {
-            let chapter = chapter(root, &path, &mut linked);
-            let chapter = chapter.with_context(|| format!("cannot show {}", path.display()))?;
-            let url = path.with_extension("html").display().to_string();
-            listed.push(ListedPage { title: chapter.name.clone(), url });
-            items.push(chapter.into());
+            items.push(read(&path)?.into());
         }
     }
+    let mut unlisted = Vec::new();
+    for (path, parent) in SUBPAGES {
+        let mut chapter = read(Path::new(path))?;
+        chapter.content = below_link(&link_to_page(root, parent)?, path, &chapter.content);
+        unlisted.push(chapter);
+    }
+    unlisted.extend(linked.pages.into_values());
 
     let urls: Vec<_> = listed.iter().map(|page| page.url.clone()).collect();
     let mut site = run_mdbook(root, items)?;
-    let unlisted: Vec<_> = linked.pages.into_values().collect();
     for chapters in unlisted.chunks(PAGES_PER_RUN) {
         add_unlisted_pages(&mut site, root, chapters)?;
     }
@@ -58,7 +67,7 @@ pub(crate) fn render(root: &Path) -> anyhow::Result<Site> {
     Ok(site)
 }
 
-/// A page in the table of contents.
+/// A page that is listed in `llms.txt` and in the search index.
 struct ListedPage {
     title: String,
     url: String,
@@ -123,7 +132,7 @@ fn sidebar_script(site: &Site) -> anyhow::Result<String> {
 fn chapter(root: &Path, path: &Path, linked: &mut LinkedFiles) -> anyhow::Result<Chapter> {
     let text = fs::read_to_string(root.join(path))?;
     let text = item_links::for_book(without_front_matter(&text));
-    let title = text.lines().find_map(|line| line.strip_prefix("# ")).unwrap_or("Untitled");
+    let title = title(&text);
     let folder = path.parent().unwrap_or(Path::new(""));
 
     let mut content = for_readers_of_the_book(&text);
@@ -136,6 +145,10 @@ fn chapter(root: &Path, path: &Path, linked: &mut LinkedFiles) -> anyhow::Result
         linked.add(root, file, &format!("[{title}](ROOT/{})", path.display()))?;
     }
     Ok(Chapter::new(&title.replace('`', ""), content, path, Vec::new()))
+}
+
+fn title(page: &str) -> &str {
+    page.lines().find_map(|line| line.strip_prefix("# ")).unwrap_or("Untitled")
 }
 
 /// Removes the front matter of a skill, which is only for agents.
@@ -182,9 +195,8 @@ impl LinkedFiles {
         pages.push(Page { path, title: file.clone(), markdown });
 
         let parent = link_to_recipe(root, &file).unwrap_or_else(|| referrer.to_owned());
-        let parent = parent.replace("ROOT/", &path_to_root(&file));
         for Page { path, title, markdown } in pages {
-            let markdown = format!("<nav class=\"cb-parent\">\n\n{parent}\n\n</nav>\n\n{markdown}");
+            let markdown = below_link(&parent, &file, &markdown);
             let chapter = Chapter::new(&title, markdown, &path, Vec::new());
             self.pages.insert(path, chapter);
         }
@@ -198,12 +210,23 @@ fn link_to_recipe(root: &Path, file: &str) -> Option<String> {
     let (recipe, _) = rest.split_once('/')?;
     let page = format!("{group}/{recipe}/README.md");
     let parts = contents::parts(root).ok()?;
-    if !parts.iter().any(|part| part.pages.contains(&PathBuf::from(&page))) {
+    let is_in_sidebar = parts.iter().any(|part| part.pages.contains(&PathBuf::from(&page)));
+    if !is_in_sidebar && !contents::is_subpage(&page) {
         return None;
     }
-    let text = fs::read_to_string(root.join(&page)).ok()?;
-    let title = text.lines().next()?.strip_prefix("# ")?;
-    Some(format!("[{title}](ROOT/{page})"))
+    link_to_page(root, &page).ok()
+}
+
+fn link_to_page(root: &Path, page: &str) -> anyhow::Result<String> {
+    let text =
+        fs::read_to_string(root.join(page)).with_context(|| format!("cannot read {page}"))?;
+    Ok(format!("[{}](ROOT/{page})", title(&text)))
+}
+
+/// Puts a link back to its parent above the Markdown of the page at `path`.
+fn below_link(parent: &str, path: &str, markdown: &str) -> String {
+    let parent = parent.replace("ROOT/", &path_to_root(path));
+    format!("<nav class=\"cb-parent\">\n\n{parent}\n\n</nav>\n\n{markdown}")
 }
 
 /// Inlines each SVG image that is alone on a line, so that it takes the colors of the page's theme.

@@ -22,9 +22,11 @@ use crate::record::{self, Record, Runs};
 use crate::repository::{GROUPS, recipes};
 use crate::{mistake, service};
 
+/// The page with the results of the recipes and of the study.
+pub(crate) const RESULTS_PAGE: &str = "benches/README.md";
+
 /// The pages with generated text, besides those of the recipes.
-pub(crate) const PAGES: [&str; 4] =
-    ["docs/channel-or-lock.md", "docs/costs.md", "docs/faults.md", "docs/measured.md"];
+pub(crate) const PAGES: [&str; 3] = ["docs/channel-or-lock.md", "docs/faults.md", RESULTS_PAGE];
 
 /// The version of the records' format.
 const FORMAT: u32 = 1;
@@ -110,10 +112,11 @@ impl Comparisons {
             let (_old_text, rest) =
                 rest.split_once("<!-- end -->").context("`<!-- end -->` is missing")?;
             let text = match name {
-                "patterns" => self.patterns_table(root)?,
+                "patterns" => self.results_by_pattern(root)?,
                 "patterns' origin" => self.recipes.describe_origin(),
                 "winners" => self.winners(page)?,
-                "measured" => record::tables(root)?,
+                // sitewatch writes its own section when it is measured.
+                "sitewatch" => fs::read_to_string(root.join("benches/record/sitewatch.md"))?,
                 "mistakes" => mistake::list(root)?,
                 "failovers" => self.recipes.failover_table(),
                 "service" => {
@@ -127,21 +130,23 @@ impl Comparisons {
         Ok(new)
     }
 
-    /// Returns a table that says for each pattern which variant is faster.
-    fn patterns_table(&self, root: &Path) -> anyhow::Result<String> {
+    /// Returns a section for each pattern, with its scenarios and the variant that wins them.
+    fn results_by_pattern(&self, root: &Path) -> anyhow::Result<String> {
         let pages = recipes(root, &GROUPS);
-        let mut table = String::from("| Pattern | Which variant is faster |\n|---|---|\n");
+        let versions = self.recipes.origin.versions.join(", ");
+        let mut text = format!("{}\nVersions: {versions}.\n", self.recipes.describe_origin());
         for pairs in self.recipes.pairs_by_recipe() {
             let recipe = pairs[0].recipe();
             let page = pages.iter().find(|page| is_page_of(page, &pairs));
             let page = page.with_context(|| format!("there is no recipe {recipe}"))?;
-            let link = format!("[{recipe}](../{}#benchmarks)", page.display());
-            table += &format!("| {link} | {}{} |\n", record::winners(&pairs), record::notes(pairs));
+            text += &format!("\n### [{recipe}](../{}#benchmarks)\n\n", page.display());
+            text += &format!("{}{}\n\n", record::winners(&pairs), record::notes(pairs));
+            text += &self.recipes.scenarios(recipe);
         }
-        Ok(format!("{table}\n{}", self.recipes.describe_origin()))
+        Ok(text)
     }
 
-    /// Returns the same for the recipe of one page.
+    /// Says which variant is faster, for the recipe of one page.
     fn winners(&self, page: &Path) -> anyhow::Result<String> {
         let pairs =
             self.recipes.pairs_by_recipe().into_iter().find(|pairs| is_page_of(page, pairs));

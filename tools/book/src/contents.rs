@@ -11,13 +11,6 @@ pub(crate) const FRONT_PAGE: &str = "README.md";
 
 const START: &[&str] =
     &[FRONT_PAGE, "docs/choose.md", "docs/using.md", "docs/symptoms.md", "docs/faq.md"];
-const CHANNEL_OR_LOCK: &[&str] = &[
-    "docs/channel-or-lock.md",
-    "docs/channels.md",
-    "docs/costs.md",
-    "benches/README.md",
-    "docs/measured.md",
-];
 const LEARN: &[&str] = &[
     "docs/from-go.md",
     "docs/threads.md",
@@ -28,33 +21,35 @@ const LEARN: &[&str] = &[
     "docs/condvar.md",
     "docs/deadlock.md",
     "docs/async-basics.md",
+    "docs/await.md",
     "docs/crawler.md",
 ];
+const CHANNEL_OR_LOCK: &[&str] =
+    &["docs/channel-or-lock.md", "docs/channels.md", "benches/README.md"];
 const BUILD: &[&str] =
     &["docs/exercises.md", "docs/projects.md", "docs/scheduler.md", "docs/lab.md"];
 pub(crate) const CHECKERS: &[&str] =
     &["tools/interleave/README.md", "tools/cancel-anywhere/README.md", "tools/simnet/README.md"];
-const FINDINGS: &[&str] = &["docs/found.md", "docs/survey.md"];
 const GUIDES: &[&str] = &[
     "docs/async.md",
-    "docs/cancel-safety.md",
-    "docs/orderings.md",
-    "docs/hangs.md",
-    "docs/speed.md",
     "docs/faults.md",
     "docs/backends.md",
-    "docs/postgresql.md",
-    "docs/beyond-figure-2.md",
 ];
-const REFERENCE: &[&str] = &[
-    "docs/glossary.md",
-    "docs/origin.md",
-    "docs/skill/concurrency-cookbook/SKILL.md",
-    "CONTRIBUTING.md",
-    "tools/interleave/library.md",
-    "tools/mutator/README.md",
-    "docs/ARCHITECTURE.md",
-    "CHANGELOG.md",
+const REFERENCE: &[&str] = &["docs/glossary.md", "docs/origin.md"];
+
+/// The pages that are not in the sidebar, each with the page that leads to it. Search finds them too.
+pub(crate) const SUBPAGES: &[(&str, &str)] = &[
+    ("docs/skill/concurrency-cookbook/SKILL.md", "docs/using.md"),
+    ("docs/orderings.md", "docs/atomics.md"),
+    ("examples/crawler/README.md", "docs/crawler.md"),
+    ("docs/beyond-figure-2.md", "consensus/raft/README.md"),
+    ("docs/found.md", "tools/interleave/README.md"),
+    ("tools/interleave/library.md", "tools/interleave/README.md"),
+    ("docs/postgresql.md", "docs/backends.md"),
+    ("CONTRIBUTING.md", FRONT_PAGE),
+    ("CHANGELOG.md", FRONT_PAGE),
+    ("docs/ARCHITECTURE.md", "CONTRIBUTING.md"),
+    ("tools/mutator/README.md", "CONTRIBUTING.md"),
 ];
 
 /// A group of pages in the sidebar.
@@ -76,22 +71,40 @@ pub(crate) fn parts(root: &Path) -> anyhow::Result<Vec<Part>> {
 
     let mut parts = vec![
         Part { title: None, pages: START.iter().map(PathBuf::from).collect() },
+        Part::new("Learn", LEARN),
         Part::new("Core patterns", &core_patterns),
         Part::new("Channel or lock", CHANNEL_OR_LOCK),
-        Part::new("Learn", LEARN),
         Part::new("Build", BUILD),
-        Part::new("Check your own code", &[CHECKERS, FINDINGS].concat()),
+        Part::new("Check your own code", CHECKERS),
     ];
     let list = html::between(&readme, "## More recipes\n", "\n## ").next();
     for group in list.context("the README has no \"More recipes\"")?.split("\n- **").skip(1) {
         let (title, links) = group.split_once(":**").context("a group of recipes has no title")?;
-        parts.push(Part::new(title, &link_targets(links)));
+        let mut pages = link_targets(links);
+        pages.retain(|page| !is_subpage(page));
+        parts.push(Part::new(title, &pages));
     }
     parts.push(Part::new("Guides", GUIDES));
     parts.push(Part::new("Reference", REFERENCE));
     Ok(parts)
 }
 
+pub(crate) fn is_subpage(page: &str) -> bool {
+    SUBPAGES.iter().any(|(subpage, _parent)| *subpage == page)
+}
+
 fn link_targets(markdown: &str) -> Vec<&str> {
     html::between(markdown, "](", ")").collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_sidebar_has_at_most_70_entries() {
+        let parts = parts(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")).unwrap();
+        let entries: usize = parts.iter().map(|part| part.pages.len()).sum();
+        assert!(entries <= 70, "it has {entries}, so move a page to `SUBPAGES`");
+    }
 }

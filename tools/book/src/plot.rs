@@ -245,7 +245,6 @@ fn title(callers: &str, scenario: &str) -> String {
         "reply" => format!("Time per call: {callers} that wait for a reply"),
         "no-reply" => format!("Time per call: {callers} that need no reply"),
         "one-sender" => "Time per call: one thread with work of its own".to_owned(),
-        "callers" => format!("Time per call: more and more {callers}"),
         _ => format!("Time per call: {callers}, {}", scenario.replace('-', " ")),
     }
 }

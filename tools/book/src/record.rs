@@ -1,13 +1,12 @@
-//! Turns the recipes' record, `benches/record/recipes.jsonl`, into tables and sentences.
+//! Turns the recipes' record, `benches/record/recipes.jsonl`, into text.
 //!
 //! The record holds several separate runs. The turns of one run share a process, and with it a memory
 //! layout and the machine's state of that minute, so they can all agree on a winner that the next run
 //! does not confirm. A variant therefore wins only if it wins in every run.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
-use bench_results::{Entry, Failover, Ratio, Row, Verdict, Workload, format_time, median};
+use bench_results::{Entry, Failover, Ratio, Row, Verdict, Workload, median};
 
 use crate::comparisons::{Origin, Rows};
 use crate::repository::GROUPS;
@@ -51,6 +50,17 @@ impl Record {
     pub(crate) fn describe_origin(&self) -> String {
         let runs = self.workloads.first().map_or(0, |runs| runs.0.len());
         format!("{} Number of separate runs: {runs}.\n", self.origin)
+    }
+
+    /// Returns a list that describes each scenario of a recipe.
+    pub(crate) fn scenarios(&self, recipe: &str) -> String {
+        let of_recipe = self.workloads.iter().filter(|runs| runs.recipe() == recipe);
+        let mut items: Vec<_> = of_recipe
+            .map(Runs::workload)
+            .map(|Workload { scenario, about, .. }| format!("- *{scenario}*: {about}\n"))
+            .collect();
+        items.dedup();
+        items.concat()
     }
 
     pub(crate) fn failover_table(&self) -> String {
@@ -102,16 +112,6 @@ impl Runs {
 
     fn times_of(&self, name: &str) -> Vec<f64> {
         self.0.iter().filter_map(|run| Some(run.contender(name)?.time())).collect()
-    }
-
-    /// Compares the fastest of the `competitors` with the default variant, run by run.
-    fn describe_fastest(&self, competitors: &[(&str, f64)]) -> String {
-        let fastest = competitors.iter().min_by(|(_, one), (_, other)| one.total_cmp(other));
-        let Some((name, time)) = fastest else { return String::new() };
-        let runs =
-            self.times_of(name).into_iter().zip(self.times_of(&self.0[0].contenders[0].name));
-        let ratios: Vec<_> = runs.map(|(time, default)| time / default).collect();
-        format!("{name} {}, {}", format_time(*time), Ratio::of(&ratios))
     }
 }
 
@@ -165,58 +165,6 @@ pub(crate) fn is_ours(root: &Path, recipe: &str, contender: &str) -> bool {
     GROUPS.iter().any(|group| root.join(format!("{group}/{recipe}/src/{contender}.rs")).is_file())
 }
 
-/// Returns a section with a table for each recipe or program that was measured.
-pub(crate) fn tables(root: &Path) -> anyhow::Result<String> {
-    let record = Record::read(root)?;
-    let mut text =
-        format!("{}\n{}\n\n", record.describe_origin(), record.origin.versions.join(", "));
-    for workloads in record.by_recipe() {
-        let recipe = workloads[0].recipe();
-        text += &format!("## {recipe}\n");
-        text += &table(workloads, |contender| is_ours(root, recipe, contender));
-        for scenario in
-            workloads.chunk_by(|one, next| one.workload().scenario == next.workload().scenario)
-        {
-            let Workload { scenario, about, .. } = scenario[0].workload();
-            text += &format!("- **{scenario}**: {about}\n");
-        }
-        text += &format!("\n{}\n\n", notes(workloads).trim_start());
-    }
-
-    // sitewatch writes its own section when it is measured.
-    text += &fs::read_to_string(root.join("benches/record/sitewatch.md")).unwrap_or_default();
-    Ok(text)
-}
-
-/// Returns a Markdown table with a column for each variant and one for the fastest competitor.
-///
-/// A new table starts wherever a row has different variants than the previous one.
-fn table(workloads: &[Runs], is_ours: impl Fn(&str) -> bool) -> String {
-    let mut table = String::new();
-    let mut columns = Vec::new();
-    for runs in workloads {
-        let times = runs.times();
-        let (default, _) = times[0];
-        let (variants, competitors): (Vec<_>, Vec<_>) =
-            times.into_iter().partition(|(name, _)| is_ours(name) || *name == default);
-
-        let names: Vec<_> = variants.iter().map(|(name, _)| *name).collect();
-        if names != columns {
-            let alignments = "--:|".repeat(names.len());
-            table +=
-                &format!("\n| | {} | best other |\n|---|{alignments}---|\n", names.join(" | "));
-            columns = names;
-        }
-
-        table += &format!("| {} |", runs.workload());
-        for (_, time) in variants {
-            table += &format!(" {} |", format_time(time).replace(' ', "&nbsp;"));
-        }
-        table += &format!(" {} |\n", runs.describe_fastest(&competitors));
-    }
-    table + "\n"
-}
-
 #[cfg(test)]
 mod tests {
     use bench_results::Timed;
@@ -243,20 +191,6 @@ mod tests {
             }
         };
         Runs([0, 1, 2].map(row).into())
-    }
-
-    #[test]
-    fn the_table_shows_the_variants_and_the_fastest_competitor() {
-        let contenders = [
-            ("lock", [10.0, 20.0, 40.0]),
-            ("channel", [2_000.0, 1_500.0, 1_000.0]),
-            ("slow", [90.0, 90.0, 90.0]),
-            ("rival", [5.0, 20.0, 10.0]),
-        ];
-        let table = table(&[runs(1, &contenders)], |name| ["lock", "channel"].contains(&name));
-        let row =
-            "| free, 1 task | 20.0&nbsp;ns | 1.50&nbsp;us | rival 10.0 ns, 0.50x (0.25 to 1.00) |";
-        assert!(table.contains(row), "{table}");
     }
 
     #[test]

@@ -8,7 +8,7 @@ use std::{env, fs, thread};
 
 use anyhow::{Context as _, bail, ensure};
 
-use crate::comparisons::{Comparisons, Origin, PAGES};
+use crate::comparisons::{Comparisons, Origin, PAGES, RESULTS_PAGE};
 use crate::record::{self, is_ours};
 use crate::repository::{GROUPS, markdown_files, recipes};
 use crate::{chart, item_links, plot, service};
@@ -66,9 +66,13 @@ fn outdated_files(root: &Path) -> anyhow::Result<Vec<(PathBuf, String)>> {
     for (name, chart) in service::charts(&comparisons.service.rows) {
         files.push((chart_path(&name), chart));
     }
+    // The study measures more than the page shows.
+    let results = fs::read_to_string(root.join(RESULTS_PAGE))?;
     for rows in comparisons.sweeps() {
         let name = format!("study/{}-{}", rows[0].group, rows[0].scenario);
-        files.push((chart_path(&name), plot::sweep(rows)));
+        if results.contains(&format!("{name}.svg")) {
+            files.push((chart_path(&name), plot::sweep(rows)));
+        }
     }
     for workloads in comparisons.recipes.by_recipe() {
         let recipe = workloads[0].recipe();

@@ -10,9 +10,8 @@ use crate::html::{self, Site};
 const LISTS: &[&str] = &[
     "README.html",
     "CHANGELOG.html",
-    "docs/costs.html",
+    "benches/README.html",
     "docs/faults.html",
-    "docs/measured.html",
     "docs/origin.html",
     "docs/skill/concurrency-cookbook/SKILL.html",
 ];

@@ -2,6 +2,7 @@
 
 use anyhow::ensure;
 use serde_json::json;
+use test_support::browser::fantoccini::key::Key;
 
 use crate::reader::Reader;
 
@@ -56,6 +57,16 @@ pub(crate) async fn navigate(reader: &Reader<'_>) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Reaches the text of a page with the keyboard, without going through the sidebar.
+pub(crate) async fn skip_to_the_text(reader: &Reader<'_>) -> anyhow::Result<()> {
+    reader.open("docs/channel-or-lock.html").await?;
+    for (key, focused) in [(Key::Tab, ".cb-skip"), (Key::Enter, "main"), (Key::Tab, "main a")] {
+        reader.client.active_element().await?.send_keys(&key).await?;
+        reader.find(&format!("{focused}:focus")).await?;
+    }
+    Ok(())
+}
+
 /// Checks one page of each kind, which is fast enough for every commit.
 pub(crate) async fn check_main_pages(reader: &Reader<'_>) -> anyhow::Result<()> {
     let pages = [
@@ -75,7 +86,10 @@ pub(crate) async fn check_main_pages(reader: &Reader<'_>) -> anyhow::Result<()> 
 }
 
 pub(crate) async fn check_every_page(reader: &Reader<'_>) -> anyhow::Result<()> {
-    let pages = pages_in_sidebar(reader).await?;
+    // The search index also has the pages that are not in the sidebar.
+    reader.open("").await?;
+    let script = "return fetch('search.json').then(file => file.json()).then(pages => pages.map(page => page.url))";
+    let pages: Vec<String> = reader.run(script, json!(null)).await?;
     check_pages(reader, &pages).await
 }
 

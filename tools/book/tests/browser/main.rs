@@ -30,6 +30,7 @@ async fn with_reader(test: impl AsyncFn(&Reader<'_>) -> anyhow::Result<()>) {
 async fn links_lead_to_their_pages_and_the_main_pages_fit_the_screen() {
     with_reader(async |reader| {
         layout::navigate(reader).await?;
+        layout::skip_to_the_text(reader).await?;
         layout::check_main_pages(reader).await
     })
     .await;
