@@ -11,9 +11,9 @@ use std::path::Path;
 use anyhow::Context as _;
 use serde::Deserialize;
 
-use crate::html::{HIDE_SIDEBAR, escape};
+use crate::html::HIDE_SIDEBAR;
 use crate::repository::path_to_root;
-use crate::source::{Page, excerpt, title_of_test};
+use crate::source::{Page, title_of_test};
 use crate::trace::{self, File};
 
 pub(crate) const QUESTION: &str = "Why is this line here?";
@@ -36,7 +36,8 @@ struct Mark {
     test: String,
     before: String,
     after: String,
-    run: Run,
+    /// A test that only fails an assertion has none.
+    run: Option<Run>,
 }
 
 #[derive(Deserialize)]
@@ -44,7 +45,6 @@ struct Mark {
 enum Run {
     Trace(String),
     Diagram(String),
-    Failure(String),
 }
 
 /// A mark, and the indexes of its lines in the current source.
@@ -109,7 +109,7 @@ pub(crate) fn pages(
              [Line {number} of {name}]({name}#L{number}) is in `{function}`. {what_if}\n\n\
              ```diff\n{diff}```\n\n\
              **This guarantee breaks:** {guarantee}\n\n**Why:** {cause}\n\n\
-             With the change, the test \"{test}\" fails like this.\n\n{run}\n\n{next}\n",
+             With the change, the test \"{test}\" fails.\n\n{run}\n\n{next}\n",
             function = mark.function(),
             number = lines.start + 1,
             what_if = mark.what_if(),
@@ -174,29 +174,25 @@ impl Marked {
         diff
     }
 
-    /// Renders the recorded run.
+    /// Renders the recorded run, if there is one.
     fn run(&self, root: &Path, path: &str) -> anyhow::Result<String> {
-        let (package, _) = path.split_once("/src/").context("a mark is in `src`")?;
-        let mut files = trace::source_files(root, package, path)?;
-        let changed = self.apply(&mut files[0].text);
-        let test = self.move_test_to_front(&mut files);
-
         Ok(match &self.mark.run {
-            Run::Trace(steps) => format!(
-                "{}\n\n<script src=\"{}docs/lab/trace.js\"></script>",
-                trace::of_mutant(&files, test, steps, path, changed)?,
-                path_to_root(path),
-            ),
-            Run::Diagram(html) => {
+            Some(Run::Trace(steps)) => {
+                let (package, _) = path.split_once("/src/").context("a mark is in `src`")?;
+                let mut files = trace::source_files(root, package, path)?;
+                let changed = self.apply(&mut files[0].text);
+                let test = self.move_test_to_front(&mut files);
+                format!(
+                    "{}\n\n<script src=\"{}docs/lab/trace.js\"></script>",
+                    trace::of_mutant(&files, test, steps, path, changed)?,
+                    path_to_root(path),
+                )
+            }
+            Some(Run::Diagram(html)) => {
                 let style = fs::read_to_string(root.join("tools/simnet/src/diagram.css"))?;
                 format!("<style>\n{style}</style>\n\n{html}")
             }
-            Run::Failure(message) => format!(
-                "<pre class=\"trace-failure\">{}</pre>\n\n\
-                 <div class=\"trace-code is-alone\">\n\n{}</div>",
-                escape(message),
-                excerpt(&files[0].text, 0, test, 0..0),
-            ),
+            None => String::new(),
         })
     }
 
@@ -259,7 +255,6 @@ impl Drop for Permit {
             test = "schedules gone"
             before = "self.wake();"
             after = ""
-            run.failure = ""
         "#;
         toml::from_str(text).unwrap()
     }

@@ -32,6 +32,7 @@ struct Mark {
     /// The changed lines, without their common indentation.
     before: String,
     after: String,
+    /// A test that only fails an assertion has no run that is worth showing.
     run: Option<Run>,
 }
 
@@ -42,8 +43,6 @@ enum Run {
     Trace(String),
     /// simnet's message diagram, as HTML.
     Diagram(String),
-    /// The message of any other test.
-    Failure(String),
 }
 
 /// Records all marks of a recipe again.
@@ -105,13 +104,12 @@ impl Mark {
                 continue;
             }
             let html = fs::read_to_string(&diagram)?;
-            self.run = Some(if !html.is_empty() {
-                Run::Diagram(html)
-            } else if let Some(trace) = trace(&run.output) {
-                Run::Trace(without_line_numbers(recipe, &mutant.change, trace))
+            self.run = if html.is_empty() {
+                let steps = trace(&run.output);
+                steps.map(|steps| Run::Trace(without_line_numbers(recipe, &mutant.change, steps)))
             } else {
-                Run::Failure(failure(&run.output).context("the test printed no failure")?)
-            });
+                Some(Run::Diagram(html))
+            };
             self.test.clone_from(&test.name);
             return Ok(());
         }
@@ -129,17 +127,6 @@ fn inserted_statements(change: &Change) -> Option<(&str, &str)> {
 /// Returns the paragraph after `schedule 3 fails, with 1 preemption`.
 fn trace(output: &str) -> Option<&str> {
     output.split_once(" fails, with ")?.1.split("\n\n").nth(1)
-}
-
-/// Returns the faults that a simulation needs to fail, or else the message of the last panic.
-fn failure(output: &str) -> Option<String> {
-    /// The lines that follow the message start with one of these.
-    const ENDINGS: [&str; 5] = ["note: run", "seed ", "To replay", "test ", "FAILED"];
-
-    let start = output.find("it also fails with").or_else(|| output.rfind(" panicked at "))?;
-    let lines = output[start..].lines().skip(1);
-    let message = lines.take_while(|line| !ENDINGS.iter().any(|ending| line.starts_with(ending)));
-    Some(message.collect::<Vec<_>>().join("\n").trim_end().to_owned())
 }
 
 /// Replaces the margin of each step, such as `lock.rs:17`, with the name of the function.
