@@ -3,8 +3,8 @@
 //! `handle` counts the requests in flight, and never decrements the count if it is dropped while it
 //! responds. `handle_fixed` decrements it in a destructor.
 //!
-//! The book's chapter "Cancel safety" quotes this code. `assert_found` requires the check to fail
-//! with the trace that the chapter shows.
+//! `assert_found` requires the check to fail with `TRACE`, at the end of this file. A trace lists
+//! the chain of awaits, outermost first, and then what went wrong.
 
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
@@ -47,10 +47,18 @@ fn check(handle: impl AsyncFn(&AtomicUsize) + Send + Sync + 'static) -> Result<C
 
 #[test]
 fn the_bug_is_found() {
-    crate::assert_found(check(handle));
+    crate::assert_found(check(handle), TRACE);
 }
 
 #[test]
 fn the_fix_passes() {
     check(handle_fixed).unwrap();
 }
+
+const TRACE: &str = r"
+counter.rs:43  cancel_anywhere(handle(&in_flight)).await;
+counter.rs:17  respond().await;
+counter.rs:36  sleep(Duration::from_millis(5)).await;
+               ---- cancelled here ----
+counter.rs:44  panicked: the request still counts as in flight
+";

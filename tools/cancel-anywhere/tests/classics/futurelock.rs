@@ -4,8 +4,8 @@
 //! If `first` is queued for the mutex by then, the second increment waits behind it forever. The fix
 //! spawns `first`, so that the runtime keeps polling it.
 //!
-//! The book's chapter "Cancel safety" quotes this code. `assert_found` requires the check to fail
-//! with the trace that the chapter shows.
+//! `assert_found` requires the check to fail with `TRACE`, at the end of this file. A trace lists
+//! the chain of awaits, outermost first, and then what went wrong.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -45,7 +45,7 @@ fn busy_mutex() -> Arc<Mutex<u32>> {
 #[test]
 fn the_bug_is_found() {
     let test = async || increment_twice(busy_mutex()).await;
-    crate::assert_found(Checker::new().run(test));
+    crate::assert_found(Checker::new().run(test), TRACE);
 }
 
 #[test]
@@ -53,3 +53,14 @@ fn the_fix_passes() {
     let test = async || increment_twice_fixed(busy_mutex()).await;
     Checker::new().run(test).unwrap();
 }
+
+const TRACE: &str = r"
+futurelock.rs:47  let test = async || increment_twice(busy_mutex()).await;
+futurelock.rs:24  stall_anywhere(&mut first).await;
+futurelock.rs:19  *total.lock().await += 1;
+                  ---- stalled here ----
+futurelock.rs:47  let test = async || increment_twice(busy_mutex()).await;
+futurelock.rs:25  increment(total).await;
+futurelock.rs:19  *total.lock().await += 1;
+                  ---- hangs here ----
+";

@@ -3,8 +3,8 @@
 //! `transfer` awaits between the withdrawal and the deposit. `transfer_fixed` takes both locks
 //! before it changes anything.
 //!
-//! The book's chapter "Cancel safety" quotes this code. `assert_found` requires the check to fail
-//! with the trace that the chapter shows.
+//! `assert_found` requires the check to fail with `TRACE`, at the end of this file. A trace lists
+//! the chain of awaits, outermost first, and then what went wrong.
 
 use cancel_anywhere::{Checker, Coverage, Failure, cancel_anywhere};
 use tokio::sync::Mutex;
@@ -43,10 +43,17 @@ fn check(transfer: impl AsyncFn(&Bank, u32) + Send + Sync + 'static) -> Result<C
 
 #[test]
 fn the_bug_is_found() {
-    crate::assert_found(check(Bank::transfer));
+    crate::assert_found(check(Bank::transfer), TRACE);
 }
 
 #[test]
 fn the_fix_passes() {
     check(Bank::transfer_fixed).unwrap();
 }
+
+const TRACE: &str = r"
+invariant.rs:38  cancel_anywhere(transfer(&bank, 10)).await;
+invariant.rs:21  self.audit.lock().await.push(amount);
+                 ---- cancelled here (forced yield) ----
+invariant.rs:40  panicked: only 90 of 100 is left
+";

@@ -3,8 +3,8 @@
 //! `forward` owns a message while it waits for capacity in the output. `forward_fixed` reserves the
 //! capacity first, so it never awaits while it owns a message.
 //!
-//! The book's chapter "Cancel safety" quotes this code. `assert_found` requires the check to fail
-//! with the trace that the chapter shows.
+//! `assert_found` requires the check to fail with `TRACE`, at the end of this file. A trace lists
+//! the chain of awaits, outermost first, and then what went wrong.
 
 use cancel_anywhere::{Checker, Coverage, Failure, cancel_anywhere};
 use tokio::sync::mpsc::{self, Receiver, Sender};
@@ -42,10 +42,17 @@ fn check(
 
 #[test]
 fn the_bug_is_found() {
-    crate::assert_found(check(forward));
+    crate::assert_found(check(forward), TRACE);
 }
 
 #[test]
 fn the_fix_passes() {
     check(forward_fixed).unwrap();
 }
+
+const TRACE: &str = r"
+lost_message.rs:36  while cancel_anywhere(forward(&mut input, &output)).await.is_none() {}
+lost_message.rs:14  output.send(message).await.unwrap();
+                    ---- cancelled here (forced yield) ----
+lost_message.rs:39  panicked: the message is lost
+";

@@ -3,8 +3,8 @@
 //! `Signal` skips a waiter that is already gone, but not one that is dropped between its wakeup and
 //! its next poll. `FixedSignal` uses `Notify`, which passes such a wakeup on.
 //!
-//! The book's chapter "Cancel safety" quotes this code. `assert_found` requires the check to fail
-//! with the trace that the chapter shows.
+//! `assert_found` requires the check to fail with `TRACE`, at the end of this file. A trace lists
+//! the chain of awaits, outermost first, and then what went wrong.
 
 use std::collections::VecDeque;
 use std::sync::Mutex;
@@ -79,10 +79,21 @@ fn check<S: Default + 'static>(
 
 #[test]
 fn the_bug_is_found() {
-    crate::assert_found(check(Signal::wait, Signal::wake_one));
+    crate::assert_found(check(Signal::wait, Signal::wake_one), TRACE);
 }
 
 #[test]
 fn the_fix_passes() {
     check(FixedSignal::wait, FixedSignal::wake_one).unwrap();
 }
+
+const TRACE: &str = r"
+lost_wakeup.rs:76  tokio::join!(biased; first, second, producer);
+lost_wakeup.rs:64  let woken = cancel_anywhere(wait(&signal)).await;
+lost_wakeup.rs:25  woken.await.unwrap();
+                   ---- cancelled here, just after it was woken ----
+lost_wakeup.rs:76  tokio::join!(biased; first, second, producer);
+lost_wakeup.rs:70  wait(&signal).await;
+lost_wakeup.rs:25  woken.await.unwrap();
+                   ---- hangs here ----
+";

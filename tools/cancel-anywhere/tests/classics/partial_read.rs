@@ -3,8 +3,8 @@
 //! A frame is a length byte followed by that number of bytes. `read_frame` keeps a partial frame in
 //! its future, and `read_frame_fixed` keeps it in the connection, which outlives the future.
 //!
-//! The book's chapter "Cancel safety" quotes this code. `assert_found` requires the check to fail
-//! with the trace that the chapter shows.
+//! `assert_found` requires the check to fail with `TRACE`, at the end of this file. A trace lists
+//! the chain of awaits, outermost first, and then what went wrong.
 
 use cancel_anywhere::{ByteByByte, Checker, Coverage, Failure, cancel_anywhere};
 use tokio::io::AsyncReadExt;
@@ -51,10 +51,17 @@ fn check(
 
 #[test]
 fn the_bug_is_found() {
-    crate::assert_found(check(Connection::read_frame));
+    crate::assert_found(check(Connection::read_frame), TRACE);
 }
 
 #[test]
 fn the_fix_passes() {
     check(Connection::read_frame_fixed).unwrap();
 }
+
+const TRACE: &str = r#"
+partial_read.rs:46  frame = cancel_anywhere(read_frame(&mut connection)).await;
+partial_read.rs:21  self.socket.read_exact(&mut body).await.expect("the frame is cut off");
+                    ---- cancelled here (forced yield) ----
+partial_read.rs:21  panicked: the frame is cut off: Custom { kind: UnexpectedEof, error: "early eof" }
+"#;

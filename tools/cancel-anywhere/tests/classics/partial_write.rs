@@ -3,8 +3,8 @@
 //! `flush` therefore starts again from the first byte. `flush_fixed` uses `write_all_buf`, which
 //! advances `unsent` after every write.
 //!
-//! The book's chapter "Cancel safety" quotes this code. `assert_found` requires the check to fail
-//! with the trace that the chapter shows.
+//! `assert_found` requires the check to fail with `TRACE`, at the end of this file. A trace lists
+//! the chain of awaits, outermost first, and then what went wrong.
 
 use cancel_anywhere::{ByteByByte, Checker, Coverage, Failure, cancel_anywhere};
 use tokio::io::AsyncWriteExt;
@@ -40,10 +40,19 @@ fn check(
 
 #[test]
 fn the_bug_is_found() {
-    crate::assert_found(check(Connection::flush));
+    crate::assert_found(check(Connection::flush), TRACE);
 }
 
 #[test]
 fn the_fix_passes() {
     check(Connection::flush_fixed).unwrap();
 }
+
+const TRACE: &str = r#"
+partial_write.rs:34  while cancel_anywhere(flush(&mut connection)).await.is_none() {}
+partial_write.rs:19  self.socket.write_all(self.unsent).await.unwrap();
+                     ---- cancelled here (forced yield) ----
+partial_write.rs:37  panicked: assertion `left == right` failed
+                       left: "hhello"
+                      right: "hello"
+"#;

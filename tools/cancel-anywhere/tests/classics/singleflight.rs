@@ -3,8 +3,8 @@
 //! `Cache` never releases the claim of a cancelled caller. `FixedCache` uses `OnceCell`, which lets
 //! the next caller take over.
 //!
-//! The book's chapter "Cancel safety" quotes this code. `assert_found` requires the check to fail
-//! with the trace that the chapter shows.
+//! `assert_found` requires the check to fail with `TRACE`, at the end of this file. A trace lists
+//! the chain of awaits, outermost first, and then what went wrong.
 
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
@@ -59,10 +59,20 @@ fn check<C: Default>(
 
 #[test]
 fn the_bug_is_found() {
-    crate::assert_found(check(Cache::get));
+    crate::assert_found(check(Cache::get), TRACE);
 }
 
 #[test]
 fn the_fix_passes() {
     check(FixedCache::get).unwrap();
 }
+
+const TRACE: &str = r"
+singleflight.rs:55  cancel_anywhere(get(&cache)).await;
+singleflight.rs:26  let value = load().await;
+singleflight.rs:45  sleep(Duration::from_millis(5)).await;
+                    ---- cancelled here ----
+singleflight.rs:56  assert_eq!(get(&cache).await, 7);
+singleflight.rs:29  *self.value.wait().await
+                    ---- hangs here ----
+";

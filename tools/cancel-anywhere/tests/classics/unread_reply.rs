@@ -3,8 +3,8 @@
 //! `request_fixed` takes the connection out of the client and puts it back only after a complete
 //! exchange, so a cancellation closes it.
 //!
-//! The book's chapter "Cancel safety" quotes this code. `assert_found` requires the check to fail
-//! with the trace that the chapter shows.
+//! `assert_found` requires the check to fail with `TRACE`, at the end of this file. A trace lists
+//! the chain of awaits, outermost first, and then what went wrong.
 
 use cancel_anywhere::{Checker, Coverage, Failure, cancel_anywhere};
 use tokio::io::{self, AsyncBufReadExt, AsyncWriteExt, BufReader, DuplexStream};
@@ -58,10 +58,18 @@ fn check(
 
 #[test]
 fn the_bug_is_found() {
-    crate::assert_found(check(Client::request));
+    crate::assert_found(check(Client::request), TRACE);
 }
 
 #[test]
 fn the_fix_passes() {
     check(Client::request_fixed).unwrap();
 }
+
+const TRACE: &str = r#"
+unread_reply.rs:53  cancel_anywhere(request(&mut client, "alice\n")).await;
+unread_reply.rs:21  exchange(connection, line).await
+unread_reply.rs:35  connection.read_line(&mut reply).await.unwrap();
+                    ---- cancelled here ----
+unread_reply.rs:55  panicked: bob got the reply "alice\n"
+"#;
