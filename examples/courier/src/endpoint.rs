@@ -16,8 +16,6 @@ use tokio::time::{Instant, sleep_until, timeout};
 use crate::config::ReceiverConfig;
 use crate::message::Message;
 
-/// It takes at least this many failures to open the circuit.
-const MIN_FAILURES: u32 = 10;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 const MAX_RETRY_AFTER: Duration = Duration::from_hours(1);
 
@@ -61,14 +59,11 @@ impl Endpoint {
             let burst = limit.get().div_ceil(100);
             RateLimiter::new(Rate::per_second(limit.get()).with_burst(burst))
         });
-        // One hiccup can fail the requests of all workers, which must not be enough.
-        let workers = u32::try_from(config.workers).expect("the configuration was validated");
-        let failures = MIN_FAILURES.max(workers + 1);
         let breaker = CircuitBreaker::new(Policy {
             failure_percent: 50,
-            // Every failure uses up an attempt of a message, so count requests instead of time.
-            window: Duration::ZERO,
-            window_calls: 2 * failures,
+            // Long enough for ten requests to a quiet receiver, or ten timeouts of a single worker.
+            window: Duration::from_mins(5),
+            min_calls: 10,
             call_timeout: REQUEST_TIMEOUT,
             cooldown: config.cooldown,
         });
@@ -180,9 +175,10 @@ fn root_cause(mut error: &dyn Error) -> String {
     error.to_string()
 }
 
-/// These races need a paused clock, which the tests of the whole program cannot have.
+/// These tests need a paused clock, which the tests of the whole program cannot have.
 #[cfg(test)]
 mod tests {
+    use std::future::{pending, ready};
     use std::pin::pin;
 
     use super::*;
@@ -190,6 +186,26 @@ mod tests {
     fn one_request_per_second() -> Endpoint {
         let config = "name = 'shop'\nurl = 'http://shop.example.org'\nlimit = 1";
         Endpoint::new(&toml::from_str(config).unwrap()).unwrap()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_single_worker_whose_requests_hang_opens_the_circuit() {
+        let endpoint = one_request_per_second();
+        for _ in 0..10 {
+            let result = endpoint.breaker.call(pending(), |()| false).await;
+            assert_eq!(result, Err(CallError::TimedOut));
+        }
+        assert!(endpoint.is_down());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn two_failures_per_minute_open_the_circuit_of_a_quiet_receiver() {
+        let endpoint = one_request_per_second();
+        for _ in 0..10 {
+            tokio::time::advance(Duration::from_secs(30)).await;
+            endpoint.breaker.call(ready(()), |()| true).await.unwrap();
+        }
+        assert!(endpoint.is_down());
     }
 
     #[tokio::test(start_paused = true)]

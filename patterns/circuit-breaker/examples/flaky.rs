@@ -33,7 +33,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
     let breaker = CircuitBreaker::new(Policy {
         // These times are short so that the example ends soon.
-        window: Duration::from_millis(100),
+        window: Duration::from_millis(200),
+        min_calls: 5,
         cooldown: Duration::from_millis(200),
         ..Policy::default()
     });

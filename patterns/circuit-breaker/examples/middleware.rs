@@ -32,9 +32,8 @@ fn app() -> Router {
     let metrics = Metrics::default();
     let limit = Semaphore::new(MAX_CONCURRENT_REQUESTS);
     let breaker = CircuitBreaker::new(Policy {
-        // So that `main` can open it quickly: three failures among the last six requests.
-        window: Duration::ZERO,
-        window_calls: 6,
+        // So that `main` can open it quickly: four requests are enough to judge the backend.
+        min_calls: 4,
         call_timeout: Duration::from_secs(3),
         ..Policy::default()
     });

@@ -3,14 +3,13 @@
 //! A high failure rate opens the circuit, and calls are then rejected. After each cooldown one call
 //! is let through as a probe, and its result closes the circuit or opens it again.
 //!
-//! The failure rate is an average over the last few slots of time. Every slot has the same weight,
-//! so a moment in which a thousand calls of a busy service fail is only one bad slot. A slot needs
-//! at least one call, so the failures of a rarely used service add up too.
+//! The failure rate is the number of failures divided by the number of calls in a sliding window of
+//! time, as in resilience4j and Hystrix. Results are added up in buckets that each cover a tenth of
+//! the window, so a busy service needs no more memory than a quiet one.
 //!
 //! Calls overlap, so a result can be out of date when it arrives. Each call therefore remembers how
 //! often the state had changed when it started.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,6 +18,9 @@ use thiserror::Error;
 use tokio::sync::watch;
 use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, timeout};
+
+/// The number of steps in which the window slides.
+const BUCKETS: u32 = 10;
 
 /// Stops calling a service that keeps failing. Clones share the same circuit.
 #[derive(Clone, Debug)]
@@ -31,18 +33,16 @@ pub struct CircuitBreaker {
 #[derive(Clone, Copy, Debug)]
 pub struct Policy {
     /// The failure rate at which the circuit opens, from 1 to 100.
-    ///
-    /// One failure can count as `100 / window_calls` percent, so choose several times that.
     pub failure_percent: u32,
-    /// The time over which the failure rate of a busy service is measured.
+    /// The time over which the failure rate is measured.
     ///
-    /// It is divided into `window_calls` slots, whose failure rates are averaged. If it is zero,
-    /// every call has its own slot.
+    /// A call counts from the moment that it finishes, for nine to ten tenths of this time. The
+    /// window starts empty whenever the circuit closes.
     pub window: Duration,
-    /// The number of calls over which the failure rate of a quiet service is measured.
+    /// The circuit stays closed while the window holds fewer calls than this, even if all failed.
     ///
-    /// A circuit that has just closed counts as having seen that many successes.
-    pub window_calls: u32,
+    /// Make `window` long enough for this many calls, also when each of them takes `call_timeout`.
+    pub min_calls: u32,
     /// How long a call may take before it is cancelled and counted as a failure.
     ///
     /// `Duration::MAX` turns the timeout off, for calls that have their own.
@@ -55,13 +55,13 @@ pub struct Policy {
 }
 
 impl Default for Policy {
-    /// Opens at 50 percent failures over 10 seconds or 20 calls, whichever takes longer. The call
+    /// Opens at 50 percent failures among at least 20 calls in the last 10 seconds. The call
     /// timeout is 5 seconds and the cooldown 10.
     fn default() -> Self {
         Self {
             failure_percent: 50,
             window: Duration::from_secs(10),
-            window_calls: 20,
+            min_calls: 20,
             call_timeout: Duration::from_secs(5),
             cooldown: Duration::from_secs(10),
         }
@@ -96,10 +96,12 @@ impl CircuitBreaker {
     ///
     /// # Panics
     ///
-    /// If `failure_percent` is not from 1 to 100, or if `window_calls` or `call_timeout` is zero.
+    /// If `failure_percent` is not from 1 to 100, or if `window`, `min_calls` or `call_timeout` is
+    /// zero.
     pub fn new(policy: Policy) -> Self {
         assert!((1..=100).contains(&policy.failure_percent), "`failure_percent` must be 1 to 100");
-        assert!(policy.window_calls > 0, "`window_calls` must be at least 1");
+        assert!(!policy.window.is_zero(), "`window` must be longer than zero");
+        assert!(policy.min_calls > 0, "`min_calls` must be at least 1");
         assert!(!policy.call_timeout.is_zero(), "`call_timeout` must be longer than zero");
 
         let (published, _) = watch::channel(State::Closed);
@@ -171,12 +173,12 @@ enum Phase {
 /// The most recent results, oldest first.
 #[derive(Debug, Default)]
 struct Window {
-    slots: VecDeque<Slot>,
+    buckets: Vec<Bucket>,
 }
 
-/// The calls that stand for a short time from `start`. There is at least one.
+/// The calls that finished within a tenth of the window from `start`.
 #[derive(Debug)]
-struct Slot {
+struct Bucket {
     start: Instant,
     calls: u64,
     failures: u64,
@@ -207,8 +209,9 @@ impl Circuit {
 
         match &mut self.phase {
             Phase::Closed(window) => {
-                window.add(failed, policy);
-                if failed && window.failure_percent(policy) >= f64::from(policy.failure_percent) {
+                window.add(failed, policy.window);
+                // A success can open the circuit too, if it is the call that reaches `min_calls`.
+                if window.has_too_many_failures(policy) {
                     self.enter(Phase::Open { since: Instant::now() });
                 }
             }
@@ -239,33 +242,25 @@ impl Phase {
 }
 
 impl Window {
-    fn add(&mut self, failed: bool, policy: &Policy) {
+    /// Adds a result, and forgets the buckets that are older than `length`.
+    fn add(&mut self, failed: bool, length: Duration) {
         let now = Instant::now();
-        let failures = u64::from(failed);
-        let slot_length = policy.window / policy.window_calls;
-        match self.slots.back_mut() {
-            Some(slot) if now - slot.start < slot_length => {
-                slot.calls += 1;
-                slot.failures += failures;
-            }
-            // Slots follow each other without gaps. After a time without results, the next calls
-            // therefore get one slot each, until the slots have caught up with the clock.
-            Some(slot) => {
-                let window_start = now.checked_sub(policy.window).unwrap_or(slot.start);
-                let start = window_start.max(slot.start + slot_length);
-                self.slots.push_back(Slot { start, calls: 1, failures });
-            }
-            None => self.slots.push_back(Slot { start: now, calls: 1, failures }),
-        }
+        self.buckets.retain(|bucket| now - bucket.start < length);
 
-        if self.slots.len() > policy.window_calls as usize {
-            self.slots.pop_front();
+        let failures = u64::from(failed);
+        match self.buckets.last_mut() {
+            Some(bucket) if now - bucket.start < length / BUCKETS => {
+                bucket.calls += 1;
+                bucket.failures += failures;
+            }
+            _ => self.buckets.push(Bucket { start: now, calls: 1, failures }),
         }
     }
 
-    /// Returns the average over the slots. Those that are still missing count as successes.
-    fn failure_percent(&self, policy: &Policy) -> f64 {
-        let percent = |slot: &Slot| 100.0 * slot.failures as f64 / slot.calls as f64;
-        self.slots.iter().map(percent).sum::<f64>() / f64::from(policy.window_calls)
+    fn has_too_many_failures(&self, policy: &Policy) -> bool {
+        let calls: u64 = self.buckets.iter().map(|bucket| bucket.calls).sum();
+        let failures: u64 = self.buckets.iter().map(|bucket| bucket.failures).sum();
+        calls >= u64::from(policy.min_calls)
+            && 100 * failures >= u64::from(policy.failure_percent) * calls
     }
 }

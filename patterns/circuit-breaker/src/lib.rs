@@ -8,7 +8,7 @@
 //!
 //! #[tokio::main]
 //! async fn main() {
-//!     let breaker = CircuitBreaker::new(Policy { window_calls: 1, ..Policy::default() });
+//!     let breaker = CircuitBreaker::new(Policy { min_calls: 1, ..Policy::default() });
 //!     let fetch = async || Err::<u32, _>("the service is down");
 //!
 //!     let first = breaker.call(fetch(), Result::is_err).await;

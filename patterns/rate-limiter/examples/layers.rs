@@ -23,7 +23,9 @@ const BURST: u32 = 3;
 
 fn app() -> Router {
     let users = PerKey::new(Rate::per_minute(40).with_burst(BURST));
-    let breaker = CircuitBreaker::new(Policy::default());
+    // This service has few users, and the default policy needs 20 calls in ten seconds.
+    let policy = Policy { window: Duration::from_mins(1), min_calls: 10, ..Policy::default() };
+    let breaker = CircuitBreaker::new(policy);
 
     // The last layer sees a request first. If the breaker saw the limiter's quick rejections, it
     // would count them as successes.
@@ -87,8 +89,8 @@ async fn main() {
     advance(Duration::from_secs(2)).await;
     assert_eq!(send("ann", "/ok").await.status(), 200);
 
-    println!("The backend fails until the circuit opens for all users.");
-    for _ in 0..Policy::default().window_calls / 2 {
+    println!("Five failures after five successes open the circuit for all users.");
+    for _ in 0..5 {
         advance(Duration::from_secs(2)).await;
         assert_eq!(send("ann", "/fails").await.status(), 500);
     }

@@ -74,7 +74,7 @@ async fn dead_hanging_and_limited_receivers_do_not_delay_another_one() {
             good.wait_for_bodies(number).await;
         }
 
-        // It takes one more failure than there are workers, and by then each has sent again.
+        // It takes ten failures, and by then each worker may have sent again.
         assert!(dead.requests().len() <= 2 * WORKERS, "{} requests", dead.requests().len());
         assert!(limited.requests().len() as u64 <= 1 + start.elapsed().as_secs());
     })

@@ -16,11 +16,11 @@ use tokio::time::sleep;
 const SECOND: Duration = Duration::from_secs(1);
 const COOLDOWN: Duration = Duration::from_secs(10);
 
-/// Two failures in a row open the circuit.
+/// Two failures open the circuit, unless a call has succeeded.
 const POLICY: Policy = Policy {
     failure_percent: 100,
-    window: Duration::ZERO,
-    window_calls: 2,
+    window: Duration::MAX,
+    min_calls: 2,
     call_timeout: COOLDOWN,
     cooldown: COOLDOWN,
 };

@@ -20,11 +20,11 @@ use self::Health::{Down, Up};
 const SECOND: Duration = Duration::from_secs(1);
 const COOLDOWN: Duration = Duration::from_secs(10);
 
-/// Three failures in a row open the circuit.
+/// Three failures open the circuit, unless a call has succeeded.
 const POLICY: Policy = Policy {
     failure_percent: 100,
-    window: Duration::ZERO,
-    window_calls: 3,
+    window: Duration::MAX,
+    min_calls: 3,
     call_timeout: SECOND,
     cooldown: COOLDOWN,
 };
@@ -60,23 +60,51 @@ async fn fail(breaker: &CircuitBreaker) -> Outcome {
 
 /// Opens the circuit, and checks that this takes exactly three failures.
 async fn open(breaker: &CircuitBreaker) {
-    for _ in 0..POLICY.window_calls {
+    for _ in 0..POLICY.min_calls {
         assert_eq!(fail(breaker).await, Ok(Down));
     }
     assert_eq!(breaker.state(), State::Open);
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_circuit_opens_when_enough_of_the_last_calls_have_failed() {
-    let breaker = CircuitBreaker::new(Policy { failure_percent: 50, window_calls: 6, ..POLICY });
-    // No six consecutive calls include three failures.
-    for health in [Down, Down, Up, Up, Up, Up, Down, Up, Down, Up] {
+async fn the_circuit_opens_when_the_failure_rate_reaches_the_limit() {
+    let breaker = CircuitBreaker::new(Policy { failure_percent: 50, ..POLICY });
+    for health in [Up, Up, Down, Up, Down] {
         assert_eq!(call(&breaker, health, Duration::ZERO).await, Ok(health));
     }
     assert_eq!(breaker.state(), State::Closed);
 
     assert_eq!(fail(&breaker).await, Ok(Down));
     assert_eq!(succeed(&breaker).await, Err(CallError::Open));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_call_that_reaches_min_calls_opens_the_circuit_even_if_it_succeeds() {
+    let breaker = CircuitBreaker::new(Policy { failure_percent: 50, ..POLICY });
+    for health in [Down, Down, Up] {
+        assert_eq!(call(&breaker, health, Duration::ZERO).await, Ok(health));
+    }
+    assert_eq!(breaker.state(), State::Open);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_result_counts_for_nine_to_ten_tenths_of_the_window() {
+    let window = SECOND * 100;
+    for (age, expected) in [(SECOND * 90, State::Open), (window, State::Closed)] {
+        // The earlier success moves the first failure to different places in its bucket.
+        for offset in 0..30 {
+            let breaker = CircuitBreaker::new(Policy { failure_percent: 50, window, ..POLICY });
+            succeed(&breaker).await.unwrap();
+            sleep(SECOND * offset).await;
+            fail(&breaker).await.unwrap();
+
+            // The window reaches three calls only if the first failure still counts.
+            sleep(age).await;
+            fail(&breaker).await.unwrap();
+            let _ = succeed(&breaker).await;
+            assert_eq!(breaker.state(), expected, "after {age:?}, with an offset of {offset} s");
+        }
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -191,7 +219,7 @@ async fn a_result_from_before_the_last_state_change_is_ignored() {
 
 #[tokio::test(start_paused = true)]
 async fn a_subscriber_is_notified_of_state_changes() {
-    let breaker = CircuitBreaker::new(Policy { window_calls: 1, ..POLICY });
+    let breaker = CircuitBreaker::new(Policy { min_calls: 1, ..POLICY });
     let mut changes = breaker.subscribe();
     let subscriber = tokio::spawn(async move {
         let mut seen = Vec::new();
@@ -226,8 +254,14 @@ async fn a_loop_of_rejected_calls_yields_to_other_tasks() {
 
 #[test]
 #[should_panic(expected = "at least 1")]
-fn a_window_of_zero_calls_is_rejected() {
-    CircuitBreaker::new(Policy { window_calls: 0, ..POLICY });
+fn a_minimum_of_zero_calls_is_rejected() {
+    CircuitBreaker::new(Policy { min_calls: 0, ..POLICY });
+}
+
+#[test]
+#[should_panic(expected = "`window` must be longer than zero")]
+fn a_window_that_can_hold_no_calls_is_rejected() {
+    CircuitBreaker::new(Policy { window: Duration::ZERO, ..POLICY });
 }
 
 #[test]

@@ -31,7 +31,7 @@ async fn random_operations_allow_one_probe_per_cooldown_and_never_prevent_recove
 /// The service is first down, then flaky, and finally healthy.
 async fn run_round() {
     let policy =
-        Policy { window_calls: 1, call_timeout: COOLDOWN, cooldown: COOLDOWN, ..Policy::default() };
+        Policy { min_calls: 1, call_timeout: COOLDOWN, cooldown: COOLDOWN, ..Policy::default() };
     let breaker = CircuitBreaker::new(policy);
     let start = Instant::now();
 

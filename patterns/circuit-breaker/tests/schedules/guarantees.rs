@@ -21,11 +21,11 @@ use crate::on_two_threads;
 const PREEMPTIONS: usize = 2;
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Three failures in a row open the circuit.
+/// Three failures open the circuit, unless a call has succeeded.
 const POLICY: Policy = Policy {
     failure_percent: 100,
-    window: Duration::ZERO,
-    window_calls: 3,
+    window: Duration::MAX,
+    min_calls: 3,
     call_timeout: SECOND,
     cooldown: SECOND,
 };
@@ -53,7 +53,7 @@ fn calls_run_concurrently() {
 #[test]
 fn only_one_of_two_callers_becomes_the_probe() {
     let schedules = holds(PREEMPTIONS, || {
-        let breaker = CircuitBreaker::new(Policy { window_calls: 1, ..POLICY });
+        let breaker = CircuitBreaker::new(Policy { min_calls: 1, ..POLICY });
         fail(&breaker);
         block_on(time::sleep(SECOND));
 
