@@ -32,7 +32,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         max_retries: 4,
         initial_backoff: Duration::from_millis(50),
         max_backoff: Duration::from_secs(1),
-        budget_percent: 200, // Two retries per email are normal for this server.
+        budget_percent: 80, // It is normal for this server to refuse two attempts out of three.
     });
 
     let mut deliveries = JoinSet::new();

@@ -1,9 +1,12 @@
 //! Retries with exponential backoff, jitter and a shared retry budget.
 //!
 //! Before each retry the caller sleeps for a random time (jitter) up to a bound that doubles with
-//! every retry (backoff). Each call also adds a fraction of a retry to a budget that all callers
-//! share, and each retry spends a whole one. So when every call fails, the load on the service
-//! grows by that fraction instead of multiplying.
+//! every retry (backoff). Each finished attempt also adds a fraction of a retry to a budget that
+//! all callers share, and each retry spends a whole one. So when every call fails, only that
+//! fraction of the attempts are retries, and the load on the service does not multiply.
+//!
+//! An attempt pays in when it finishes, which is also when its retry is paid for. If it paid at its
+//! start, a backlog of calls would pay all at once, and the full budget would discard their share.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -12,11 +15,11 @@ use parking_lot::Mutex;
 use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, sleep, timeout};
 
-/// The budget is counted in hundredths of a retry, so that each call adds `budget_percent`.
+/// The budget is counted in hundredths of a retry, so that each attempt adds `budget_percent`.
 const RETRY_COST: u64 = 100;
 
-/// The budget holds at most what this many calls add to it.
-const BUDGET_CALLS: u64 = 1_000;
+/// The budget holds at most what this many attempts add to it.
+const BUDGET_ATTEMPTS: u64 = 1_000;
 
 /// An empty budget still allows one retry in this time, so that infrequent callers can retry.
 const FREE_RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -30,10 +33,11 @@ pub struct Policy {
     pub initial_backoff: Duration,
     /// The bound stops doubling here. If a service asks for a longer delay, it is not retried.
     pub max_backoff: Duration,
-    /// The number of retries that every 100 calls earn, for all callers together.
+    /// The number of retries that every 100 attempts earn, for all callers together, from 0 to 100.
     ///
-    /// The budget starts with what 1,000 calls earn and never holds more. While it is empty, one
-    /// retry per second is still allowed.
+    /// Choose more than the percentage of attempts that fail on a good day. At 100, the budget
+    /// never runs out. It starts with what 1,000 attempts earn and never holds more. While it is
+    /// empty, one retry per second is still allowed.
     pub budget_percent: u32,
 }
 
@@ -74,8 +78,9 @@ impl Retry {
     ///
     /// # Panics
     ///
-    /// If `initial_backoff` is longer than `max_backoff`.
+    /// If `initial_backoff` is longer than `max_backoff`, or if `budget_percent` is above 100.
     pub fn new(policy: Policy) -> Self {
+        assert!(policy.budget_percent <= 100, "`budget_percent` must be at most 100");
         assert!(
             policy.initial_backoff <= policy.max_backoff,
             "`initial_backoff` must not be longer than `max_backoff`"
@@ -99,7 +104,7 @@ impl Retry {
         let mut call = self.start_call().await;
         loop {
             let result = operation().await;
-            let Some(delay) = call.next_delay(classify(&result), None) else { return result };
+            let Some(delay) = call.finish_attempt(classify(&result), None) else { return result };
 
             // The result may hold a connection, which other callers can use in the meantime.
             drop(result);
@@ -133,7 +138,7 @@ impl Retry {
                 last_result = Some(result);
 
                 let time_left = duration.saturating_sub(start.elapsed());
-                let Some(delay) = call.next_delay(next, Some(time_left)) else { return };
+                let Some(delay) = call.finish_attempt(next, Some(time_left)) else { return };
                 sleep(delay).await;
             }
         };
@@ -148,7 +153,6 @@ impl Retry {
         // scheduling budget, which has nothing to do with the retry budget.)
         consume_budget().await;
 
-        self.budget.lock().deposit();
         Call {
             retry: self,
             retries_left: self.policy.max_retries,
@@ -188,8 +192,10 @@ struct Call<'a> {
 }
 
 impl Call<'_> {
-    /// Returns how long to sleep before the next attempt, or `None` if there will not be one.
-    fn next_delay(&mut self, next: Next, time_left: Option<Duration>) -> Option<Duration> {
+    /// Counts a finished attempt, and returns the delay before the next one if there will be one.
+    fn finish_attempt(&mut self, next: Next, time_left: Option<Duration>) -> Option<Duration> {
+        self.retry.budget.lock().deposit();
+
         let max_backoff = self.retry.policy.max_backoff;
         let requested = match next {
             Next::Return => return None,
@@ -221,18 +227,23 @@ impl Call<'_> {
 #[derive(Debug)]
 struct Budget {
     balance: u64,
-    per_call: u64,
+    per_attempt: u64,
     next_free_retry: Instant,
 }
 
 impl Budget {
     fn new(percent: u32) -> Self {
-        let per_call = u64::from(percent);
-        Self { balance: per_call * BUDGET_CALLS, per_call, next_free_retry: Instant::now() }
+        let per_attempt = u64::from(percent);
+        Self {
+            balance: per_attempt * BUDGET_ATTEMPTS,
+            per_attempt,
+            next_free_retry: Instant::now(),
+        }
     }
 
     fn deposit(&mut self) {
-        self.balance = u64::min(self.balance + self.per_call, self.per_call * BUDGET_CALLS);
+        let capacity = self.per_attempt * BUDGET_ATTEMPTS;
+        self.balance = u64::min(self.balance + self.per_attempt, capacity);
     }
 
     /// Pays for one retry. Returns whether that was possible.

@@ -3,12 +3,15 @@
 //! The tests pause tokio's clock, which then jumps ahead whenever all tasks are waiting. So they
 //! can measure delays exactly. Tests that depend on the jitter seed the random number generator.
 
+use std::cell::Cell;
 use std::future::{pending, ready};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use futures_util::future::join_all;
 use retry::{Next, Policy, Retry};
+use tokio::sync::Semaphore;
+use tokio::task::coop::unconstrained;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_test::{assert_pending, task::spawn};
 
@@ -20,7 +23,7 @@ const POLICY: Policy = Policy {
     max_retries: 4,
     initial_backoff: SECOND,
     max_backoff: Duration::from_secs(5),
-    budget_percent: 400,
+    budget_percent: 100,
 };
 
 /// A policy that never sleeps, so that no time passes in which a free retry could be earned.
@@ -179,24 +182,72 @@ async fn retries_stay_within_the_budget_when_every_call_fails() {
         retries += count_retries(&retry.clone()).await;
     }
 
-    // The budget starts with 200 retries, and the calls earn 1,000 more.
-    assert!(retries.abs_diff(200 + 1_000) <= 1, "{retries} retries");
+    // The budget starts with 200 retries, and every fifth attempt earns another.
+    assert!(retries.abs_diff(200 + (5_000 + retries) / 5) <= 1, "{retries} retries");
+}
+
+/// Starts all calls at once. Their attempts queue for a service that handles 16 at a time.
+/// `fails` gets the number of a call and of its attempt, both from zero.
+async fn run_backlog(calls: u32, policy: Policy, fails: impl Fn(u32, u32) -> bool) -> Backlog {
+    let retry = Retry::new(policy);
+    let service = Semaphore::new(16);
+    let total_attempts = Cell::new(0);
+
+    let call = async |number| {
+        let attempts = Cell::new(0);
+        let attempt = || async {
+            let _permit = service.acquire().await.unwrap();
+            sleep(Duration::from_millis(10)).await;
+            let has_failed = fails(number, attempts.get());
+            attempts.update(|count| count + 1);
+            total_attempts.update(|count| count + 1);
+            if has_failed { Next::Retry } else { Next::Return }
+        };
+        retry.run(attempt, |next| *next).await
+    };
+    // Without `unconstrained`, all calls that wait are polled again whenever the task has to yield.
+    let results = unconstrained(join_all((0..calls).map(call))).await;
+
+    let failed_calls = results.iter().filter(|next| **next == Next::Retry).count();
+    Backlog { failed_calls, attempts: total_attempts.get() }
+}
+
+struct Backlog {
+    failed_calls: usize,
+    attempts: u32,
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_initial_budget_covers_a_thousand_concurrent_calls() {
-    let retry = Retry::new(POLICY);
-    let retries = join_all((0..1_000).map(|_| count_retries(&retry))).await;
-    assert_eq!(retries, [4; 1_000]);
+async fn a_backlog_loses_no_call_if_a_tenth_of_them_fail_once() {
+    let fails = |call, attempt| call % 10 == 0 && attempt == 0;
+    assert_eq!(run_backlog(4_000, Policy::default(), fails).await.failed_calls, 0);
+}
+
+/// The retries queue behind all first attempts, so they have to earn their own retries.
+#[tokio::test(start_paused = true)]
+async fn a_backlog_loses_no_call_if_its_retries_fail_as_often_as_its_first_attempts() {
+    let fails = |call, attempt| attempt < 3 && call % 6_u32.pow(attempt + 1) == 0;
+    assert_eq!(run_backlog(10_000, Policy::default(), fails).await.failed_calls, 0);
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_budget_holds_at_most_what_a_thousand_calls_earn() {
+async fn an_outage_adds_about_a_quarter_to_the_attempts_of_a_backlog() {
+    let attempts = run_backlog(4_000, Policy::default(), |_, _| true).await.attempts;
+    assert!((5_000..5_300).contains(&attempts), "{attempts} attempts");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_budget_of_100_percent_never_runs_out() {
+    assert_eq!(run_backlog(2_000, POLICY, |_, _| true).await.attempts, 5 * 2_000);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_budget_holds_at_most_what_a_thousand_attempts_earn() {
     let retry = Retry::new(Policy { budget_percent: 10, max_retries: 1_000, ..NO_BACKOFF });
     for _ in 0..5_000 {
         delays(&retry, Next::Return).await;
     }
-    assert_eq!(count_retries(&retry).await, 100 + 1, "the budget, and one free retry");
+    assert_eq!(count_retries(&retry).await, 100 + 11 + 1, "saved, newly earned, and free");
 }
 
 #[tokio::test(start_paused = true)]
@@ -246,7 +297,7 @@ async fn the_largest_arguments_do_not_overflow() {
         max_retries: u32::MAX,
         initial_backoff: Duration::MAX,
         max_backoff: Duration::MAX,
-        budget_percent: u32::MAX,
+        budget_percent: 100,
     });
 
     // An overflow would panic. Instead, each call is still sleeping after an hour.
@@ -259,6 +310,12 @@ async fn the_largest_arguments_do_not_overflow() {
 #[should_panic(expected = "`initial_backoff` must not be longer than `max_backoff`")]
 fn an_initial_backoff_above_the_maximum_panics() {
     Retry::new(Policy { max_backoff: Duration::ZERO, ..POLICY });
+}
+
+#[test]
+#[should_panic(expected = "`budget_percent` must be at most 100")]
+fn a_budget_above_100_percent_panics() {
+    Retry::new(Policy { budget_percent: 101, ..POLICY });
 }
 
 #[tokio::test]

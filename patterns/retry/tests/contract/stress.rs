@@ -17,10 +17,10 @@ use tokio::time::timeout;
 const TASKS: u64 = 4;
 const CALLS_PER_TASK: u64 = 100;
 
-/// What `POLICY` earns in 1,000 calls, which is what a budget starts with.
+/// What `POLICY` earns in 1,000 attempts, which is what a budget starts with.
 const INITIAL_BUDGET: u64 = 10;
 
-/// Every 100 calls earn one retry.
+/// Every 100 attempts earn one retry.
 const POLICY: Policy = Policy {
     max_retries: 3,
     initial_backoff: Duration::ZERO,
@@ -40,7 +40,7 @@ async fn random_operations_never_overdraw_the_budget() {
         let counts = timeout(Duration::from_mins(1), tasks.join_all()).await.expect("a task hangs");
 
         let retries: u64 = counts.into_iter().sum();
-        let earned = TASKS * CALLS_PER_TASK / 100;
+        let earned = (TASKS * CALLS_PER_TASK + retries) / 100;
         // An empty budget still allows one retry per second.
         let free = 1 + start.elapsed().as_secs();
         assert!(retries <= INITIAL_BUDGET + earned + free, "{retries} retries");
