@@ -1,7 +1,7 @@
 //! The crawl: a fan-out of pages, in which every page waits for its host's turn.
 //!
 //! Everything here runs in the caller's task. The pages' futures borrow the [`Crawler`], and only
-//! the loop in [`Crawler::crawl`] touches the set of known URLs, so that set needs no lock.
+//! the closure that handles their results touches the set of known URLs, so that set needs no lock.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
@@ -18,6 +18,9 @@ use crate::page::{Page, ReadError};
 
 /// The timeout of one request, including its body. It is also the longest that a stop can take.
 const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Without a maximum, one `Retry-After` header could stop the requests to a host for years.
+const MAX_PAUSE: Duration = Duration::from_hours(1);
 
 pub(crate) struct Limits {
     /// The requests in progress to all hosts together.
@@ -99,12 +102,12 @@ impl Crawler {
         let mut report = Report::default();
 
         // A limit here would count the pages that wait for a slow host, and they would fill it.
-        let mut pages = FanOut::new(seen.clone(), usize::MAX, async |url: Url| {
+        let pages = FanOut::new(seen.clone(), usize::MAX, async |url: Url| {
             let result = self.fetch(&url).instrument(info_span!("page", %url)).await;
             (url, result)
         });
 
-        while let Some((url, result)) = pages.next().await {
+        let crawl = pages.for_each(|(url, result), queue| {
             for link in result.iter().flat_map(|page| &page.links) {
                 if !self.hosts.contains_key(link.authority()) || seen.contains(link) {
                     continue;
@@ -114,10 +117,11 @@ impl Crawler {
                     break;
                 }
                 seen.insert(link.clone());
-                pages.push(link.clone());
+                queue.push_back(link.clone());
             }
             report.pages.insert(url, result.map(|page| page.status));
-        }
+        });
+        crawl.await;
         report
     }
 
@@ -142,8 +146,9 @@ impl Crawler {
         let status = response.status();
         info!("{status}");
         if let Some(delay) = response.headers().get("retry-after").and_then(parse_retry_after) {
-            warn!("the host asks for a pause of {delay:.0?}");
-            host.limiter.pause(delay);
+            let pause = delay.min(MAX_PAUSE);
+            warn!("the host asks for a pause of {delay:.0?}, and gets {pause:.0?}");
+            host.limiter.pause(pause);
         }
         if status.is_client_error() || status.is_server_error() {
             return Err(Failure::Status(status));

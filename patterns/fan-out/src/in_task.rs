@@ -1,11 +1,13 @@
 //! Fan-out inside the caller's task.
 //!
 //! The running futures are kept in a [`FuturesUnordered`], which polls those that have been woken.
-//! Whenever the caller has to wait for a result, the set is filled up to the limit.
+//! Whenever no result is ready, the set is filled up to the limit.
 //!
 //! Nothing is spawned, so the work may borrow from the caller, runs in the caller's tracing span,
-//! and needs no synchronization. In return it uses only one core, and makes no progress while the
-//! caller awaits something else.
+//! and needs no synchronization. In return it uses only one core.
+//!
+//! Results go to a plain closure, and not to a loop in the caller. Nothing would poll the work while
+//! such a loop awaited something, so it would deadlock if the work held what it was waiting for.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -52,9 +54,50 @@ where
     FanOut::new(items, limit, work).in_order().await
 }
 
-/// Runs an async function on many items, and yields each result as soon as it is ready.
+/// Like [`fan_out`], but stops at the first error, which cancels the running work.
 ///
-/// The work makes progress only while a result is awaited. Dropping this cancels it.
+/// # Errors
+///
+/// Returns the error of the item that fails first.
+///
+/// # Panics
+///
+/// If `limit` is 0, or if the work panics.
+///
+/// # Cancel safety
+///
+/// Dropping the future drops the running work and discards all results.
+///
+/// # Examples
+///
+/// ```
+/// use fan_out::try_fan_out;
+///
+/// #[tokio::main]
+/// async fn main() {
+///     let parse = async |text: &str| text.parse::<u32>();
+///     assert_eq!(try_fan_out(["1", "2"], 2, parse).await, Ok(vec![1, 2]));
+///     assert!(try_fan_out(["1", "two"], 2, parse).await.is_err());
+/// }
+/// ```
+pub async fn try_fan_out<Iter, Item, Fut, T, E>(
+    items: impl IntoIterator<IntoIter = Iter>,
+    limit: usize,
+    work: impl FnMut(Item) -> Fut,
+) -> Result<Vec<T>, E>
+where
+    Iter: Iterator<Item = Item>,
+    Fut: Future<Output = Result<T, E>>,
+{
+    let mut fan_out = FanOut::new(items, limit, work);
+    let mut results = Vec::new();
+    while let Some((index, result)) = fan_out.next_result().await {
+        results.push((index, result?));
+    }
+    Ok(sort_by_index(results))
+}
+
+/// A fan-out that can read a stream, stop early, and handle each result as soon as it is ready.
 ///
 /// # Examples
 ///
@@ -79,9 +122,10 @@ where
 /// ```
 // Every type has a parameter of its own, here and in `fan_out`. With `Input::Item` or a `map`
 // adapter in a field, rustc could not prove that a task which borrows its items is `Send`.
-#[must_use = "no work is done until a result is awaited"]
+#[must_use = "no work is done until `for_each`, `try_for_each` or `in_order` is awaited"]
 pub struct FanOut<Input, Item, Work, Fut, Stop = Pending<()>> {
     input: Pin<Box<Fuse<Input>>>,
+    /// The items that the caller has added while handling results.
     pushed: VecDeque<Item>,
     limit: usize,
     work: Work,
@@ -116,6 +160,9 @@ where
     Fut: Future,
 {
     /// Like [`new`](Self::new), but reads the items from a stream.
+    ///
+    /// The stream is not polled while the fan-out is full or stopped. So it must not wait for a lock,
+    /// a permit or a rate limiter that the work also uses, or the two can deadlock.
     ///
     /// # Panics
     ///
@@ -155,12 +202,10 @@ where
     Fut: Future<Output = T>,
     Stop: Future,
 {
-    /// Adds an item to an unbounded queue. Queued items start in order, before any further input.
-    pub fn push(&mut self, item: Item) {
-        self.pushed.push_back(item);
-    }
-
-    /// Waits for the next result. Returns `None` if nothing is running and nothing is left to start.
+    /// Calls `handle` with each result as soon as it is ready, until nothing is left to run.
+    ///
+    /// `handle` may add items to the queue that it is given. They start before any further input.
+    /// It cannot await, so a step that has to wait belongs in the work.
     ///
     /// # Panics
     ///
@@ -168,13 +213,37 @@ where
     ///
     /// # Cancel safety
     ///
-    /// This method is cancel safe.
-    pub async fn next(&mut self) -> Option<T> {
-        let (_, result) = poll_fn(|context| self.poll_result(context)).await?;
-        Some(result)
+    /// Dropping the future drops the running work and the queue.
+    pub async fn for_each(mut self, mut handle: impl FnMut(T, &mut VecDeque<Item>)) {
+        while let Some((_, result)) = self.next_result().await {
+            handle(result, &mut self.pushed);
+        }
     }
 
-    /// Waits for all remaining results, and returns them in the order in which their items started.
+    /// Like [`for_each`](Self::for_each), but an error from `handle` cancels the running work.
+    ///
+    /// # Errors
+    ///
+    /// Returns the first error that `handle` returns.
+    ///
+    /// # Panics
+    ///
+    /// If the work panics.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future drops the running work and the queue.
+    pub async fn try_for_each<E>(
+        mut self,
+        mut handle: impl FnMut(T, &mut VecDeque<Item>) -> Result<(), E>,
+    ) -> Result<(), E> {
+        while let Some((_, result)) = self.next_result().await {
+            handle(result, &mut self.pushed)?;
+        }
+        Ok(())
+    }
+
+    /// Waits for all results, and returns them in item order.
     ///
     /// # Panics
     ///
@@ -185,11 +254,15 @@ where
     /// Dropping the future drops the running work and discards all results.
     pub async fn in_order(mut self) -> Vec<T> {
         let mut results = Vec::new();
-        while let Some(indexed_result) = poll_fn(|context| self.poll_result(context)).await {
+        while let Some(indexed_result) = self.next_result().await {
             results.push(indexed_result);
         }
-        results.sort_unstable_by_key(|(index, _)| *index);
-        results.into_iter().map(|(_, result)| result).collect()
+        sort_by_index(results)
+    }
+
+    /// Returns `None` if nothing is running and nothing is left to start.
+    async fn next_result(&mut self) -> Option<(usize, T)> {
+        poll_fn(|context| self.poll_result(context)).await
     }
 
     /// Polls for a result and the index of its item. If there is none, it starts more items.
@@ -234,32 +307,15 @@ where
     }
 }
 
-impl<Input, Item, Work, Fut, Stop> Stream for FanOut<Input, Item, Work, Fut, Stop>
-where
-    Input: Stream<Item = Item>,
-    Work: FnMut(Item) -> Fut,
-    Fut: Future,
-    Stop: Future,
-{
-    type Item = Fut::Output;
-
-    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        let indexed_result = ready!(self.poll_result(context));
-        Poll::Ready(indexed_result.map(|(_, result)| result))
+impl<Input, Item, Work, Fut, Stop> fmt::Debug for FanOut<Input, Item, Work, Fut, Stop> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("FanOut").field("limit", &self.limit).finish_non_exhaustive()
     }
 }
 
-// Everything that must not move is on the heap.
-impl<Input, Item, Work, Fut, Stop> Unpin for FanOut<Input, Item, Work, Fut, Stop> {}
-
-impl<Input, Item, Work, Fut, Stop> fmt::Debug for FanOut<Input, Item, Work, Fut, Stop> {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter
-            .debug_struct("FanOut")
-            .field("pushed", &self.pushed.len())
-            .field("running", &self.running.len())
-            .finish_non_exhaustive()
-    }
+fn sort_by_index<T>(mut results: Vec<(usize, T)>) -> Vec<T> {
+    results.sort_unstable_by_key(|(index, _)| *index);
+    results.into_iter().map(|(_, result)| result).collect()
 }
 
 pin_project! {

@@ -1,7 +1,8 @@
 //! Runs an async function on many items, at most N at a time, and collects the results.
 //!
-//! [`fan_out()`] returns the results in item order, whichever finishes first. Use a [`FanOut`] if
-//! the work discovers more work, if the items come from a stream, or to stop early.
+//! [`fan_out()`] returns the results in item order, whichever finishes first, and [`try_fan_out`]
+//! stops at the first error. Use a [`FanOut`] to handle each result as soon as it is ready, if the
+//! work discovers more work, or if the items come from a stream.
 //!
 //! ```
 //! use fan_out::fan_out;
@@ -17,8 +18,8 @@
 //! ```
 //!
 //! There are three variants. [`in_task`] is the default, and runs the work in the caller's task, so
-//! that it may borrow. [`channel`] and [`lock`] run it in worker tasks on all cores, and have no
-//! `FanOut`.
+//! that it may borrow. [`channel`] and [`lock`] run it in worker tasks on all cores, and provide
+//! only `fan_out`.
 //!
 //! The recipe's page, `patterns/fan-out/README.md`, explains how they work and lists their
 //! guarantees and the common mistakes.
@@ -28,7 +29,7 @@ pub mod in_task;
 pub mod lock;
 
 #[doc(inline)]
-pub use in_task::{FanOut, fan_out};
+pub use in_task::{FanOut, fan_out, try_fan_out};
 
 /// Runs the code on the recipe's page as doctests.
 #[cfg(doctest)]

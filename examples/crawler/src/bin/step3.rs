@@ -13,23 +13,25 @@ async fn main() -> Result<()> {
     let mut seen = HashSet::from([start.clone()]);
     let mut fetched = 0;
 
-    let mut pages = FanOut::new([start.clone()], 8, async |url| fetch(&client, &url).await);
-    while let Some(result) = pages.next().await {
+    let pages = FanOut::new([start.clone()], 8, async |url| fetch(&client, &url).await);
+    let crawl = pages.for_each(|result, queue| {
         let links = match result {
             Ok(links) => links,
             Err(error) => {
                 println!("{error}");
-                continue;
+                return;
             }
         };
         fetched += 1;
         for link in links {
             if link.origin() == start.origin() && !seen.contains(&link) {
                 seen.insert(link.clone());
-                pages.push(link);
+                queue.push_back(link);
             }
         }
-    }
+    });
+    crawl.await;
+
     println!("{fetched} fetched, {} failed", seen.len() - fetched);
     Ok(())
 }

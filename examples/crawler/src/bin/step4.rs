@@ -32,23 +32,25 @@ async fn main() -> Result<()> {
     let mut seen: HashSet<Url> = starts.into_iter().collect();
     let mut fetched = 0;
 
-    let mut pages = FanOut::new(seen.clone(), usize::MAX, |url| crawler.fetch(url));
-    while let Some(result) = pages.next().await {
+    let pages = FanOut::new(seen.clone(), usize::MAX, |url| crawler.fetch(url));
+    let crawl = pages.for_each(|result, queue| {
         let links = match result {
             Ok(links) => links,
             Err(error) => {
                 println!("{error}");
-                continue;
+                return;
             }
         };
         fetched += 1;
         for link in links {
             if crawler.hosts.contains_key(link.authority()) && !seen.contains(&link) {
                 seen.insert(link.clone());
-                pages.push(link);
+                queue.push_back(link);
             }
         }
-    }
+    });
+    crawl.await;
+
     println!("{fetched} fetched, {} failed", seen.len() - fetched);
     Ok(())
 }
@@ -82,7 +84,7 @@ impl Crawler {
 
         let response = self.client.get(url.clone()).send().await?;
         if let Some(delay) = response.headers().get("retry-after").and_then(parse_retry_after) {
-            host.limiter.pause(delay);
+            host.limiter.pause(delay.min(Duration::from_hours(1)));
         }
         if let Some(target) = response.headers().get("location") {
             let target = String::from_utf8_lossy(target.as_bytes());

@@ -39,27 +39,29 @@ async fn main() -> Result<()> {
     let mut skipped = 0;
     crawler.shutdown.stop_on(signal());
 
-    let mut pages = FanOut::new(seen.clone(), usize::MAX, |url| crawler.fetch(url));
-    while let Some(result) = pages.next().await {
+    let pages = FanOut::new(seen.clone(), usize::MAX, |url| crawler.fetch(url));
+    let crawl = pages.for_each(|result, queue| {
         let links = match result {
             Some(Ok(links)) => links,
             Some(Err(error)) => {
                 println!("{error}");
-                continue;
+                return;
             }
             None => {
                 skipped += 1;
-                continue;
+                return;
             }
         };
         fetched += 1;
         for link in links {
             if crawler.hosts.contains_key(link.authority()) && !seen.contains(&link) {
                 seen.insert(link.clone());
-                pages.push(link);
+                queue.push_back(link);
             }
         }
-    }
+    });
+    crawl.await;
+
     let failed = seen.len() - fetched - skipped;
     println!("{fetched} fetched, {failed} failed, {skipped} skipped");
     Ok(())
@@ -101,7 +103,7 @@ impl Crawler {
     async fn download(&self, host: &Host, url: &Url) -> reqwest::Result<Vec<Url>> {
         let response = self.client.get(url.clone()).send().await?;
         if let Some(delay) = response.headers().get("retry-after").and_then(parse_retry_after) {
-            host.limiter.pause(delay);
+            host.limiter.pause(delay.min(Duration::from_hours(1)));
         }
         if let Some(target) = response.headers().get("location") {
             let target = String::from_utf8_lossy(target.as_bytes());

@@ -1,5 +1,7 @@
 //! The guarantees of the finished crawler.
 
+use std::io;
+use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -36,6 +38,16 @@ async fn hanging_site(hanging: &Arc<AtomicUsize>) -> String {
         std::future::pending::<()>().await;
     };
     serve(Router::new().route("/", get(Html(links.concat()))).fallback(hang)).await
+}
+
+/// Answers every request with a ban of one day, and counts the requests.
+async fn banning_site(requests: &Arc<AtomicUsize>) -> String {
+    let requests = Arc::clone(requests);
+    let ban = async move || {
+        requests.fetch_add(1, Ordering::SeqCst);
+        (StatusCode::TOO_MANY_REQUESTS, [("retry-after", "86400")])
+    };
+    serve(Router::new().fallback(ban)).await
 }
 
 fn served(site: &Site) -> usize {
@@ -75,18 +87,28 @@ async fn ctrl_c_lets_requests_finish_and_keeps_every_result() {
 #[tokio::test]
 async fn ctrl_c_does_not_wait_for_the_end_of_a_ban() {
     let requests = Arc::new(AtomicUsize::new(0));
-    let counter = Arc::clone(&requests);
-    let ban = async move || {
-        counter.fetch_add(1, Ordering::SeqCst);
-        (StatusCode::TOO_MANY_REQUESTS, [("retry-after", "86400")])
-    };
-    let url = serve(Router::new().fallback(ban)).await;
+    let url = banning_site(&requests).await;
     let mut crawler = crawler(&[&url]);
     wait_until("the ban has begun", async || requests.load(Ordering::SeqCst) > 0).await;
     crawler.signal("INT");
 
     assert_eq!(crawler.wait().await.last().unwrap(), "0 fetched, 0 failed, 1 skipped");
     assert_eq!(requests.load(Ordering::SeqCst), 1);
+}
+
+#[tokio::test]
+async fn a_ban_pauses_a_host_for_an_hour_at_most() {
+    let requests = Arc::new(AtomicUsize::new(0));
+    let url = banning_site(&requests).await;
+    let (log, stderr) = io::pipe().unwrap();
+    let program = env!("CARGO_BIN_EXE_crawler");
+    let mut crawler = Process::spawn(Command::new(program).arg(url).stderr(stderr));
+    wait_until("the ban has begun", async || requests.load(Ordering::SeqCst) > 0).await;
+    crawler.signal("INT");
+    crawler.wait().await;
+
+    let log = io::read_to_string(log).unwrap();
+    assert!(log.contains("a pause of 86400s, and gets 3600s"), "{log}");
 }
 
 #[tokio::test]

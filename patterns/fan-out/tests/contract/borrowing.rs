@@ -6,7 +6,7 @@
 use std::collections::HashSet;
 use std::rc::Rc;
 
-use fan_out::{FanOut, fan_out};
+use fan_out::{FanOut, fan_out, try_fan_out};
 use futures_util::{FutureExt, stream};
 use shutdown::Shutdown;
 
@@ -45,6 +45,21 @@ async fn closures_may_borrow_the_client_and_the_items() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn work_that_can_fail_may_borrow_too() {
+    spawned(async {
+        let client = Client { seconds: 1 };
+        let urls = urls();
+
+        let sizes = try_fan_out(&urls, 2, async |url| u8::try_from(fetch(&client, url).await));
+        assert_eq!(sizes.await, Ok(vec![1, 6]));
+
+        let sizes = FanOut::new(&urls, 2, |url| fetch(&client, url));
+        assert_eq!(sizes.try_for_each(|size, _| Err(size)).await, Err(1));
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn items_and_futures_may_be_built_from_adapters() {
     async fn handler() {
         let client = Client { seconds: 1 };
@@ -58,25 +73,26 @@ async fn items_and_futures_may_be_built_from_adapters() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_loop_may_push_borrowed_items() {
+async fn the_handler_may_push_borrowed_items() {
     async fn handler() {
         let client = Client { seconds: 1 };
         let shutdown = Shutdown::new();
         let urls = urls();
 
         let mut seen = HashSet::from([&urls[0]]);
-        let mut pages = FanOut::new([&urls[0]], 2, async |url| (url, fetch(&client, url).await))
+        let pages = FanOut::new([&urls[0]], 2, async |url| (url, fetch(&client, url).await))
             .until(shutdown.stopped());
 
         let mut sizes = Vec::new();
-        while let Some((url, size)) = pages.next().await {
+        let crawl = pages.for_each(|(url, size), queue| {
             sizes.push((url.as_str(), size));
             for link in &urls {
                 if seen.insert(link) {
-                    pages.push(link);
+                    queue.push_back(link);
                 }
             }
-        }
+        });
+        crawl.await;
         assert_eq!(sizes, [("/", 1), ("/about", 6)]);
     }
     spawned(handler()).await;

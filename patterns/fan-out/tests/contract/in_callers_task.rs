@@ -7,9 +7,9 @@
 use std::cell::Cell;
 use std::future::{poll_fn, ready};
 use std::iter;
+use std::rc::Rc;
 
-use cancel_anywhere::{cancel_anywhere, holds};
-use fan_out::{FanOut, fan_out};
+use fan_out::{FanOut, fan_out, try_fan_out};
 use futures_util::{StreamExt, stream};
 use shutdown::Shutdown;
 use tokio::sync::oneshot;
@@ -21,65 +21,102 @@ use tracing::{Instrument, Span, info_span};
 use crate::{finish, sleep_seconds};
 
 #[tokio::test(start_paused = true)]
-async fn next_returns_each_result_as_soon_as_it_is_ready() {
+async fn for_each_handles_each_result_as_soon_as_it_is_ready() {
     let start = Instant::now();
-    let mut results = FanOut::new([3, 1, 2], 3, sleep_seconds);
+    let results = FanOut::new([3, 1, 2], 3, sleep_seconds);
 
-    for seconds in [1, 2, 3] {
-        assert_eq!(finish(results.next()).await, Some(seconds));
-        assert_eq!(start.elapsed().as_secs(), seconds);
-    }
-    assert_eq!(finish(results.next()).await, None);
+    let mut handled = Vec::new();
+    finish(results.for_each(|seconds, _| handled.push((seconds, start.elapsed().as_secs())))).await;
+    assert_eq!(handled, [(1, 1), (2, 2), (3, 3)]);
 }
 
-#[test]
-fn a_cancelled_next_loses_no_item_and_no_result() {
-    holds(async || {
-        let input = stream::iter([4, 1, 3]).then(sleep_seconds);
-        let mut results = FanOut::from_stream(input, 2, sleep_seconds);
+#[tokio::test(start_paused = true)]
+async fn try_fan_out_returns_the_results_in_item_order_under_the_limit() {
+    let start = Instant::now();
+    let work = async |seconds| Ok::<_, ()>(sleep_seconds(seconds).await);
 
-        let mut received = Vec::new();
-        loop {
-            let Some(next) = cancel_anywhere(results.next()).await else { continue };
-            let Some(result) = next else { break };
-            received.push(result);
-        }
-        assert_eq!(received, [1, 4, 3]);
+    assert_eq!(finish(try_fan_out([4, 1, 2], 2, work)).await, Ok(vec![4, 1, 2]));
+    assert_eq!(start.elapsed().as_secs(), 4);
+    assert_eq!(finish(try_fan_out([4, 1, 2], 1, work)).await, Ok(vec![4, 1, 2]));
+    assert_eq!(start.elapsed().as_secs(), 4 + 7);
+}
+
+#[tokio::test(start_paused = true)]
+async fn try_fan_out_stops_at_the_error_that_happens_first() {
+    let start = Instant::now();
+    let started = Cell::new(0);
+    let fail = async |seconds| {
+        started.update(|count| count + 1);
+        Err::<(), _>(sleep_seconds(seconds).await)
+    };
+
+    assert_eq!(finish(try_fan_out([9, 2, 1], 2, fail)).await, Err(2));
+    assert_eq!(start.elapsed().as_secs(), 2);
+    assert_eq!(started.get(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_error_from_the_handler_drops_the_running_work_and_the_queue() {
+    let connection = Rc::new(());
+    let results = FanOut::new([1, 9], 2, async |seconds| {
+        let _in_use = Rc::clone(&connection);
+        sleep_seconds(seconds).await
     });
+
+    let mut handled = Vec::new();
+    let outcome = results.try_for_each(|seconds, queue| {
+        handled.push(seconds);
+        queue.push_back(seconds + 1);
+        if seconds == 2 { Err("enough") } else { Ok(()) }
+    });
+    assert_eq!(finish(outcome).await, Err("enough"));
+    assert_eq!(handled, [1, 2]);
+    assert_eq!(Rc::strong_count(&connection), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_input_stream_that_waits_loses_no_item() {
+    let input = stream::iter([4, 1, 3]).then(sleep_seconds);
+    let results = FanOut::from_stream(input, 2, sleep_seconds);
+    assert_eq!(finish(results.in_order()).await, [4, 1, 3]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_idle_input_stream_does_not_hold_back_results() {
     let input = stream::iter([1]).chain(stream::pending());
-    let mut results = FanOut::from_stream(input, 2, sleep_seconds);
-    assert_eq!(finish(results.next()).await, Some(1));
+    let first = FanOut::from_stream(input, 2, sleep_seconds).try_for_each(|result, _| Err(result));
+    assert_eq!(finish(first).await, Err(1));
 }
 
 #[tokio::test(start_paused = true)]
 async fn pushed_items_run_under_the_limit_until_none_is_left() {
     // Every item of depth 0, 1 or 2 discovers two more, which makes 15 items of one second each.
-    let mut results = FanOut::new([0], 2, async |depth| depth + sleep_seconds(1).await);
+    let results = FanOut::new([0], 2, async |depth| depth + sleep_seconds(1).await);
 
     let start = Instant::now();
     let mut count = 0;
-    while let Some(next_depth) = finish(results.next()).await {
+    let all = results.for_each(|next_depth, queue| {
         count += 1;
         if next_depth <= 3 {
-            results.push(next_depth);
-            results.push(next_depth);
+            queue.extend([next_depth, next_depth]);
         }
-    }
+    });
+    finish(all).await;
     assert_eq!(count, 15);
     assert_eq!(start.elapsed().as_secs(), 8, "the first runs alone, and the others in pairs");
 }
 
 #[tokio::test(start_paused = true)]
 async fn pushed_items_start_in_order_and_before_further_input() {
-    let mut results = FanOut::new([1, 2], 1, ready);
-    finish(results.next()).await;
-    results.push(3);
-    results.push(4);
-    assert_eq!(finish(results.in_order()).await, [3, 4, 2]);
+    let mut handled = Vec::new();
+    let all = FanOut::new([1, 2], 1, ready).for_each(|item, queue| {
+        handled.push(item);
+        if item == 1 {
+            queue.extend([3, 4]);
+        }
+    });
+    finish(all).await;
+    assert_eq!(handled, [1, 3, 4, 2]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -89,16 +126,17 @@ async fn a_stop_after_ten_results_keeps_those_and_the_running_ones() {
         sleep_seconds(1).await;
         item
     };
-    let mut results = FanOut::new(0..100, 4, work).until(shutdown.stopped());
+    let results = FanOut::new(0..100, 4, work).until(shutdown.stopped());
 
     let mut received = Vec::new();
-    while let Some(item) = finish(results.next()).await {
+    let all = results.for_each(|item, queue| {
         received.push(item);
         if received.len() == 10 {
-            results.push(100);
+            queue.push_back(100);
             shutdown.stop();
         }
-    }
+    });
+    finish(all).await;
     received.sort_unstable();
     // The items run in waves of four, and the stop comes during the third.
     assert_eq!(received, (0..12).collect::<Vec<_>>());
@@ -108,16 +146,6 @@ async fn a_stop_after_ten_results_keeps_those_and_the_running_ones() {
 async fn items_that_finish_after_a_stop_keep_their_order() {
     let results = FanOut::new([4, 3, 2, 1], 3, sleep_seconds).until(sleep_seconds(1));
     assert_eq!(finish(results.in_order()).await, [4, 3, 2]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_stop_that_is_added_midway_keeps_all_items_and_their_order() {
-    let mut results = FanOut::new([1, 5, 4, 2], 3, sleep_seconds);
-    finish(results.next()).await;
-    results.push(3);
-
-    let results = results.until(sleep_seconds(30));
-    assert_eq!(finish(results.in_order()).await, [5, 4, 3, 2]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -191,18 +219,24 @@ async fn many_items_without_a_limit_take_linear_time() {
 
 #[tokio::test(start_paused = true)]
 async fn items_that_never_wait_do_not_starve_one_that_was_woken() {
-    // The first item waits for a message, and endlessly many others finish at once.
+    // The first item waits for a message, and many others finish at once.
     let (sender, receiver) = oneshot::channel();
     let items = iter::once(Some(receiver)).chain(iter::repeat_with(|| None));
-    let mut results = FanOut::new(items, 2, async |item| match item {
+    let results = FanOut::new(items.take(10), 2, async |item| match item {
         Some(receiver) => receiver.await.unwrap(),
         None => "at once",
     });
-    finish(results.next()).await;
 
-    sender.send("woken").unwrap();
-    let received: Vec<_> = finish(results.take(10).collect()).await;
-    assert!(received.contains(&"woken"), "{received:?}");
+    let mut sender = Some(sender);
+    let mut received = Vec::new();
+    let all = results.for_each(|result, _| {
+        received.push(result);
+        if let Some(sender) = sender.take() {
+            sender.send("woken").unwrap();
+        }
+    });
+    finish(all).await;
+    assert!(received[..5].contains(&"woken"), "{received:?}");
 }
 
 /// Like a channel, this input uses up the task's budget, and nothing passes its filter.
@@ -213,8 +247,8 @@ async fn a_busy_input_stream_does_not_starve_the_running_items() {
         read.set(read.get() + 1);
         ready(None)
     });
-    let mut results = FanOut::from_stream(stream::iter([1]).chain(rejected), 8, ready);
+    let results = FanOut::from_stream(stream::iter([1]).chain(rejected), 8, ready);
 
-    assert_eq!(results.next().await, Some(1));
+    assert_eq!(results.try_for_each(|result, _| Err(result)).await, Err(1));
     assert!(read.get() < 1_000, "{} items were read first", read.get());
 }

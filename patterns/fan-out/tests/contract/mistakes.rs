@@ -3,30 +3,51 @@
 //! Mistakes that need a particular thread schedule are in `tests/schedules/mistakes.rs`.
 
 use std::cell::Cell;
+use std::time::Duration;
 
 use fan_out::{FanOut, fan_out};
+use futures_util::{StreamExt, stream};
 use shutdown::Shutdown;
-use tokio::time::Instant;
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
 
 use crate::sleep_seconds;
 
-/// The consumer of a `FanOut` spends ten seconds on the first result.
+const HOUR: Duration = Duration::from_secs(3600);
+
+/// A request to a server that allows one connection at a time.
+async fn request(connections: &Semaphore, page: u64) -> u64 {
+    let _connection = connections.acquire().await.unwrap();
+    sleep_seconds(1).await;
+    page
+}
+
+/// The body of a loop over `buffer_unordered` makes a request too.
 ///
-/// As with `buffer_unordered`, the other futures are not polled in the meantime, so a request that
-/// needs two seconds takes eleven. Consume the results promptly, or run the work in worker tasks.
+/// The connection has been handed to a future in the buffer, which nothing polls until the body has
+/// finished. Make the second request in the work, as `FanOut` forces you to.
 #[tokio::test(start_paused = true)]
-async fn a_slow_consumer_stalls_the_work() {
-    let mut durations = FanOut::new([1, 2], 2, async |seconds| {
-        let start = Instant::now();
-        sleep_seconds(seconds).await;
-        start.elapsed()
-    });
+async fn awaiting_between_two_results_deadlocks() {
+    let connections = Semaphore::new(1);
+    let mut pages = stream::iter(0..3).map(|page| request(&connections, page)).buffer_unordered(2);
+    let all = async {
+        while let Some(page) = pages.next().await {
+            request(&connections, page).await;
+        }
+    };
+    assert!(timeout(HOUR, all).await.is_err());
+}
 
-    durations.next().await;
-    sleep_seconds(10).await;
-
-    let duration = durations.next().await.unwrap();
-    assert_eq!(duration.as_secs(), 11);
+/// The input is a stream that makes requests, and the work makes requests too.
+///
+/// The connection has been handed to a future in the input, which is not polled while the fan-out
+/// is full. Make both requests in the work.
+#[tokio::test(start_paused = true)]
+async fn an_input_that_shares_a_limit_with_the_work_deadlocks() {
+    let connections = Semaphore::new(1);
+    let pages = stream::iter(0..3).map(|page| request(&connections, page)).buffered(2);
+    let details = FanOut::from_stream(pages, 1, |page| request(&connections, page));
+    assert!(timeout(HOUR, details.in_order()).await.is_err());
 }
 
 /// A fan-out is wrapped in `shutdown.run`, which drops it when it is time to stop.

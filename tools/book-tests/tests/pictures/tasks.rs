@@ -65,10 +65,9 @@ async fn fan_out() {
         record(&page, if is_bad { RedBar } else { Bar }, start);
         if is_bad { Err("not found") } else { Ok(()) }
     };
-    let mut results = fan_out::FanOut::new(pages, 3, download);
-    while let Some(result) = results.next().await {
-        record("results", if result.is_ok() { Dot } else { Cross }, now());
-    }
+    fan_out::FanOut::new(pages, 3, download)
+        .for_each(|result, _| record("results", if result.is_ok() { Dot } else { Cross }, now()))
+        .await;
     let legend = [(Bar, "downloading"), (RedBar, "failed"), (Dot, "result"), (Cross, "error")];
     draw("fan-out", &legend);
 }
@@ -432,8 +431,8 @@ async fn retry() {
 #[tokio::test(start_paused = true)]
 async fn circuit_breaker() {
     let policy = circuit_breaker::Policy {
-        window: ms(180),
-        window_calls: 6,
+        window: ms(200),
+        min_calls: 4,
         cooldown: ms(500),
         ..circuit_breaker::Policy::default()
     };
