@@ -130,7 +130,7 @@ impl Comparisons {
         Ok(new)
     }
 
-    /// Returns a section for each pattern, with its scenarios and the variant that wins them.
+    /// Returns a paragraph for each pattern, with its scenarios and the variant that wins them.
     fn results_by_pattern(&self, root: &Path) -> anyhow::Result<String> {
         let pages = recipes(root, &GROUPS);
         let versions = self.recipes.origin.versions.join(", ");
@@ -139,7 +139,7 @@ impl Comparisons {
             let recipe = pairs[0].recipe();
             let page = pages.iter().find(|page| is_page_of(page, &pairs));
             let page = page.with_context(|| format!("there is no recipe {recipe}"))?;
-            text += &format!("\n### [{recipe}](../{}#benchmarks)\n\n", page.display());
+            text += &format!("\n**[{recipe}](../{}#benchmarks).** ", page.display());
             text += &format!("{}{}\n\n", record::winners(&pairs), record::notes(pairs));
             text += &self.recipes.scenarios(recipe);
         }
