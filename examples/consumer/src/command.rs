@@ -6,12 +6,17 @@ use std::time::Duration;
 
 use tokio::process::Command;
 
+/// Windows limits a variable to 32,767 characters, and Linux starts no program with one of 128 KiB.
+const MAX_KEY_LENGTH: usize = 32_000;
+
 /// The reason why a message was not processed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Failure {
     /// This is a problem of the machine or the arguments, and says nothing about the message.
     #[error("cannot run the command: {0}")]
     CannotRun(#[from] io::Error),
+    #[error("the key is too long: it has {0} characters, but $KEY holds at most {MAX_KEY_LENGTH}")]
+    KeyTooLong(usize),
     #[error("the command ended with {0}")]
     Status(ExitStatus),
     #[error("the command was killed after {0:?}")]
@@ -25,6 +30,10 @@ pub(crate) async fn run(
     body: &[u8],
     timeout: Duration,
 ) -> Result<(), Failure> {
+    if key.len() > MAX_KEY_LENGTH {
+        return Err(Failure::KeyTooLong(key.len()));
+    }
+
     // With a pipe, the command would read a truncated body if this process died while writing it.
     let mut input = tempfile::tempfile()?;
     input.write_all(body)?;

@@ -146,8 +146,11 @@ impl Member {
 
     /// Blocks until the running commands have ended, and forgets all other records.
     fn drain(&self, consumer: &BaseConsumer<Self>) {
-        let drained = self.runtime.block_on(self.state.lock().workers.drain());
-        for finished in drained {
+        self.state.lock().workers.forget_waiting();
+        loop {
+            // With `while let`, the state would still be locked during `settle`.
+            let finished = self.runtime.block_on(self.state.lock().workers.next_running());
+            let Some(finished) = finished else { break };
             self.settle(consumer, finished);
         }
         self.state.lock().partitions.clear();

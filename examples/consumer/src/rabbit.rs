@@ -50,7 +50,8 @@ pub(crate) async fn consume(
 
     // The subscription stays open meanwhile. If it were cancelled, a standby consumer would start
     // on later messages while earlier ones with the same key are still here.
-    for finished in workers.drain().await {
+    workers.forget_waiting();
+    while let Some(finished) = workers.next_running().await {
         let settled = settle(finished, reject_failed).await;
         result = result.and(settled);
     }
@@ -94,7 +95,7 @@ async fn settle(finished: Finished<Acker>, reject_failed: bool) -> anyhow::Resul
     let sent = match finished.result {
         // With `multiple`, this would also acknowledge earlier messages that are still running.
         Ok(()) => acker.ack(BasicAckOptions { multiple: false }).await?,
-        Err(failure @ (Failure::Status(_) | Failure::Timeout(_))) if reject_failed => {
+        Err(failure) if reject_failed && !matches!(failure, Failure::CannotRun(_)) => {
             tracing::warn!("rejecting a message: {failure}");
             acker.reject(BasicRejectOptions { requeue: false }).await?
         }

@@ -3,7 +3,7 @@
 //! Messages wait in a keyed queue, and each running one has a task. There are no long-lived worker
 //! tasks: a message starts only while the broker's loop is waiting in [`Workers::next_finished`].
 //! So that loop sees a failure before the next message of the same key can start, and to stop, it
-//! only has to call [`Workers::drain`] instead.
+//! only has to call [`Workers::next_running`] instead.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use std::time::Duration;
 use clap::value_parser;
 use keyed_queue::{JobGuard, KeyedQueue, Limits};
 use tokio::select;
-use tokio::task::JoinSet;
+use tokio::task::{JoinError, JoinSet};
 
 use crate::command::{self, Failure};
 
@@ -108,12 +108,7 @@ impl<R: Clone + Send + Sync + 'static> Workers<R> {
         loop {
             let has_free_worker = self.running.len() < usize::from(self.settings.workers);
             select! {
-                Some(joined) = self.running.join_next() => {
-                    let (job, result) = joined.expect("running a command does not panic");
-                    self.unfinished -= 1;
-                    // Dropping the job makes the next message of its key ready.
-                    return Finished { receipt: job.receipt.clone(), result };
-                }
+                Some(joined) = self.running.join_next() => return self.finish(joined),
                 Some(job) = self.queue.next(), if has_free_worker => {
                     self.running.spawn(process(Arc::clone(&self.settings), job));
                 }
@@ -121,21 +116,29 @@ impl<R: Clone + Send + Sync + 'static> Workers<R> {
         }
     }
 
-    /// Waits for the running messages, and forgets those that have not started. The broker will
-    /// deliver them again, since they are never acknowledged.
-    pub(crate) async fn drain(&mut self) -> Vec<Finished<R>> {
+    /// Forgets the messages that have not started. The broker will deliver them again, since they
+    /// are never acknowledged.
+    pub(crate) fn forget_waiting(&mut self) {
         if !self.running.is_empty() {
             tracing::info!("waiting for {} running commands", self.running.len());
         }
         self.queue = empty_queue(&self.settings);
-        self.unfinished = 0;
+        self.unfinished = self.running.len();
+    }
 
-        let mut finished = Vec::new();
-        while let Some(joined) = self.running.join_next().await {
-            let (job, result) = joined.expect("running a command does not panic");
-            finished.push(Finished { receipt: job.receipt.clone(), result });
-        }
-        finished
+    /// Waits for the next running message to finish, if there is one, without starting another.
+    ///
+    /// Acknowledge each at once, because the process may be killed before the last one ends.
+    pub(crate) async fn next_running(&mut self) -> Option<Finished<R>> {
+        let joined = self.running.join_next().await?;
+        Some(self.finish(joined))
+    }
+
+    fn finish(&mut self, joined: Result<Ended<R>, JoinError>) -> Finished<R> {
+        let (job, result) = joined.expect("running a command does not panic");
+        self.unfinished -= 1;
+        // Dropping the job makes the next message of its key ready.
+        Finished { receipt: job.receipt.clone(), result }
     }
 }
 

@@ -8,8 +8,8 @@ use std::time::Duration;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer as _};
 use rdkafka::mocking::MockCluster;
 use rdkafka::producer::{BaseProducer, BaseRecord, DefaultProducerContext, Producer as _};
-use rdkafka::{ClientConfig, Message as _};
-use test_support::{Process, sleep};
+use rdkafka::{ClientConfig, Message as _, Offset, TopicPartitionList};
+use test_support::{Process, sleep, wait_until};
 
 use crate::guarantees::{self, GRACE, test_guarantees};
 use crate::harness::{Folder, Source};
@@ -44,6 +44,25 @@ async fn a_rebalance_waits_for_running_commands_and_skips_no_record() {
     topic.publish("alice 3").await;
     folder.wait_for("done alice 3").await;
     assert_eq!(folder.count("done alice 2"), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_shutdown_commits_finished_records_without_waiting_for_the_slowest() {
+    let topic = Topic::create(Some(0));
+    let folder = Folder::new();
+    folder.set("hold alice 1");
+    folder.set("hold bob 1");
+    topic.publish_all(&["alice 1", "bob 1"]).await;
+    let mut consumer = folder.start(&topic, &[]);
+    folder.wait_for("start bob 1").await;
+    consumer.process.signal("TERM");
+    consumer.wait_for_log("running commands").await;
+
+    folder.clear("hold alice 1");
+    let is_committed = async || topic.committed_offset() == Offset::Offset(1);
+    wait_until("alice's record is committed", is_committed).await;
+    folder.clear("hold bob 1");
+    assert!(consumer.process.exit_status().success(), "the slowest command timed out first");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -137,6 +156,16 @@ impl Topic {
         // Asking for the topic creates it.
         producer.client().fetch_metadata(Some(&name), TIMEOUT).unwrap();
         Self { name, brokers, partition, producer, cluster: None }
+    }
+
+    /// Returns the group's offset in partition 0.
+    fn committed_offset(&self) -> Offset {
+        let mut config = ClientConfig::new();
+        config.set("bootstrap.servers", &self.brokers).set("group.id", &self.name);
+        let observer: BaseConsumer = config.create().unwrap();
+        let mut partitions = TopicPartitionList::new();
+        partitions.add_partition(&self.name, 0);
+        observer.committed_offsets(partitions, TIMEOUT).unwrap().elements()[0].offset()
     }
 }
 

@@ -97,6 +97,43 @@ async fn a_key_that_is_not_a_string_counts_as_a_failure() {
     assert_eq!(folder.journal(), ["start alice 2", "done alice 2"]);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_key_that_is_too_long_for_the_environment_counts_as_a_failure() {
+    let Some(queue) = Queue::create(&[]).await else { return };
+    // Escaping makes these 40 kB four times as long, which is more than Linux allows.
+    queue.publish(&format!("{} 1", "\0".repeat(40_000))).await;
+    let folder = Folder::new();
+    folder.start_command(&queue, &[], &["true"]).assert_fails_with("the key is too long");
+
+    let script = "printenv KEY >>journal";
+    let consumer = folder.start_command(&queue, &["--reject-failed"], &["sh", "-c", script]);
+    consumer.wait_for_log("rejecting a message: the key is too long").await;
+    queue.publish("\0 2").await;
+    folder.wait_for(r"\x00").await;
+    consumer.stop();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_shutdown_acknowledges_each_message_without_waiting_for_the_slowest() {
+    let Some(queue) = Queue::create(&[]).await else { return };
+    let folder = Folder::new();
+    folder.set("hold alice 1");
+    folder.set("hold bob 1");
+    queue.publish_all(&["alice 1", "bob 1", "carol 1"]).await;
+    let mut consumer = folder.start(&queue, &["--workers", "2", "--capacity", "2"]);
+    folder.wait_for("start alice 1").await;
+    folder.wait_for("start bob 1").await;
+    consumer.process.signal("TERM");
+    consumer.wait_for_log("running commands").await;
+
+    // The broker holds the third message back until one of the first two is acknowledged.
+    assert_eq!(queue.undelivered().await, 1);
+    folder.clear("hold bob 1");
+    wait_until("bob's message is acknowledged", async || queue.undelivered().await == 0).await;
+    folder.clear("hold alice 1");
+    assert!(consumer.process.exit_status().success(), "the slowest command timed out first");
+}
+
 #[test]
 fn an_invalid_url_is_not_shown() {
     let mut command = Command::new(env!("CARGO_BIN_EXE_consumer"));
@@ -156,6 +193,14 @@ impl Queue {
         })
         .await;
         message.unwrap().delivery.data
+    }
+
+    /// Returns the number of messages that the broker has not sent to a consumer.
+    async fn undelivered(&self) -> u32 {
+        let passive = QueueDeclareOptions { passive: true, ..QueueDeclareOptions::default() };
+        let name = self.name.as_str().into();
+        let queue = self.channel.queue_declare(name, passive, FieldTable::default()).await;
+        queue.unwrap().message_count()
     }
 
     async fn delete(&self) -> lapin::Result<u32> {
