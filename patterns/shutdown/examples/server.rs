@@ -54,7 +54,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     process::exit(i32::from(!unfinished.is_empty()))
 }
 
-/// Runs a handler as a task of `requests`. It ends when the response begins, even if that is a stream.
+/// Runs a handler as a task of `requests`. The task does not wait for a streamed response to end.
 async fn track(
     State(requests): State<Shutdown>,
     request: Request,
