@@ -1,7 +1,7 @@
 //! The tasks of a crawler download pages and add them to a shared list. Although they are async,
 //! only one download runs at a time.
 //!
-//! Fix `fetch`, so that the downloads overlap.
+//! Fix `fetch`, so that the downloads overlap. Each call must still get an index of its own.
 
 use tokio::sync::Mutex;
 

@@ -20,7 +20,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
                 "slow".to_owned()
             };
 
-            let [slow, fast] = together([
+            let indices = together([
                 role("task-1", || block_on(crawler.fetch(slow_download))),
                 role("task-2", || {
                     let index = block_on(crawler.fetch(async { "fast".to_owned() }));
@@ -29,9 +29,22 @@ pub(crate) fn scenarios(judge: &mut Judge) {
                 }),
             ]);
 
-            assert!(slow != fast, "both pages get the index {slow}");
-            let pages = [slow, fast].map(|index| block_on(crawler.page(index)));
-            assert!(pages == ["slow", "fast"], "the indices lead to the pages {pages:?}");
+            assert_has_pages(&crawler, indices, ["slow", "fast"]);
         },
     );
+    for pages in [["news", "sports"], ["news", "news"]] {
+        judge.check(&format!("Two tasks fetch the pages {pages:?} at the same time."), move || {
+            let crawler = Crawler::default();
+            let fetch = |page: &str| block_on(crawler.fetch(async { page.to_owned() }));
+            let indices =
+                together([role("task-1", || fetch(pages[0])), role("task-2", || fetch(pages[1]))]);
+            assert_has_pages(&crawler, indices, pages);
+        });
+    }
+}
+
+fn assert_has_pages(crawler: &Crawler, indices: [usize; 2], expected: [&str; 2]) {
+    assert!(indices[0] != indices[1], "both pages get the index {}", indices[0]);
+    let pages = indices.map(|index| block_on(crawler.page(index)));
+    assert!(pages == expected, "the indices lead to the pages {pages:?}");
 }

@@ -2,7 +2,8 @@
 //! the worker can report that it is still alive. Sometimes a job is taken from the queue and never
 //! finished.
 //!
-//! Fix `run_next`.
+//! Fix `run_next`. It must start one job as soon as that arrives, and return as soon as it has
+//! finished. If the queue is closed, it may return early.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Judges the exercise `job-timeout`: a job that has started must finish however long it takes, and
-//! `run_next` must return after a minute without a job.
+//! Judges the exercise `job-timeout`: `run_next` must run one job from its arrival to its end,
+//! however long that takes, or else return after a minute.
 //!
 //! The runner compiles this file with the reader's `job_timeout.rs`. Each scenario runs under many
 //! thread schedules, and fails if one of them panics or deadlocks.
@@ -15,12 +15,24 @@ use super::job_timeout::run_next;
 pub(crate) fn scenarios(judge: &mut Judge) {
     judge.check("A job arrives after 45 seconds, and takes 30 seconds to run.", || run_job(45, 30));
     judge.check("A job arrives after one second, and takes an hour to run.", || run_job(1, 3600));
+    judge.check("A job arrives after one second, and takes five to run.", || run_job(1, 5));
     judge.check("No job arrives.", || {
         let (_sender, mut queue) = mpsc::channel(1);
         let start = Instant::now();
         block_on(run_next(&mut queue, async |_| {}));
         let seconds = start.elapsed().as_secs();
         assert!(seconds == 60, "`run_next` returns after {seconds} s instead of a minute");
+    });
+    judge.check("Two jobs are in the queue.", || {
+        let (sender, mut queue) = mpsc::channel(2);
+        sender.try_send(1).unwrap();
+        sender.try_send(2).unwrap();
+        block_on(run_next(&mut queue, async |job| note!("runs job {job}")));
+        assert!(queue.try_recv() == Ok(2), "one call takes both jobs from the queue");
+    });
+    judge.check("The queue is closed.", || {
+        let (_, mut queue) = mpsc::channel(1);
+        block_on(run_next(&mut queue, async |job| panic!("job {job} was never in the queue")));
     });
 }
 
@@ -31,7 +43,9 @@ fn run_job(arrival_seconds: u64, run_seconds: u64) {
     let start = Instant::now();
     let run = async |_| {
         take_time();
-        note!("the job starts at {} s", start.elapsed().as_secs());
+        let seconds = start.elapsed().as_secs();
+        note!("the job starts at {seconds} s");
+        assert!(seconds == arrival_seconds, "the job starts at {seconds} s, not when it arrives");
         sleep(Duration::from_secs(run_seconds)).await;
         finished.increment();
     };
@@ -41,10 +55,11 @@ fn run_job(arrival_seconds: u64, run_seconds: u64) {
     };
     let worker = async {
         run_next(&mut queue, run).await;
-        note!("`run_next` returns at {} s", start.elapsed().as_secs());
+        let seconds = start.elapsed().as_secs();
+        note!("`run_next` returns at {seconds} s");
+        assert!(finished.get() == 1, "the job has not finished");
+        assert!(seconds == arrival_seconds + run_seconds, "`run_next` goes on after the job");
     };
 
     block_on(async { tokio::join!(producer, worker) });
-
-    assert!(finished.get() == 1, "the job has not finished");
 }

@@ -2,7 +2,7 @@
 //! reports success, but files are missing on the server.
 //!
 //! Fix `back_up`. It must return when all uploads have ended, with an error if any of them has
-//! failed. The uploads must still overlap.
+//! failed or panicked. The uploads must still overlap.
 
 pub async fn back_up(
     uploads: Vec<impl Future<Output = Result<(), String>> + Send + 'static>,

@@ -9,7 +9,7 @@ pub async fn back_up(
     let tasks: Vec<_> = uploads.into_iter().map(tokio::spawn).collect();
     let mut outcome = Ok(());
     for task in tasks {
-        let result = task.await.expect("an upload has panicked");
+        let result = task.await.unwrap_or_else(|panic| Err(panic.to_string()));
         outcome = outcome.and(result);
     }
     outcome

@@ -6,8 +6,8 @@
 
 use std::sync::Arc;
 
-use exercises::tokio_api::task::is_spawned;
-use exercises::{Judge, Signal, block_on, note};
+use exercises::tokio_api::task::is_any_task_running;
+use exercises::{Judge, Signal, block_on, note, until_others_wait};
 use tokio::sync::Notify;
 
 use super::login::log_in;
@@ -37,7 +37,11 @@ fn log_in_during_request(password: &str) -> bool {
     let hashing_started = Arc::clone(&hashing_started);
     let answered = Arc::clone(&answered);
     let hash = move |password: &str| {
-        assert!(!is_spawned(), "a spawned task runs on the runtime's thread too, and blocks it");
+        until_others_wait();
+        assert!(
+            !is_any_task_running(),
+            "a spawned task runs on the runtime's thread too, and blocks it"
+        );
         hashing_started.notify_one();
         answered.wait("for the hash");
         u64::from(password == "secret")

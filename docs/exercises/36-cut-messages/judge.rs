@@ -1,10 +1,10 @@
 //! Judges the exercise `cut-messages`: messages must arrive whole however their bytes are split
-//! into packets, and half a message must be an error.
+//! into packets, and half a message or a failed read must be an error.
 //!
 //! The runner compiles this file with the reader's `cut_messages.rs`. Each scenario runs under many
 //! thread schedules, and fails if one of them panics or deadlocks.
 
-use exercises::{Judge, block_on, socket};
+use exercises::{Judge, Socket, block_on, socket};
 
 use super::cut_messages::read_message;
 
@@ -24,11 +24,24 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     judge.check("A message has 300 bytes.", || {
         assert_reads([&b"\x01\x2c"[..], &[b'x'; 300]], &[&"x".repeat(300), "the end"]);
     });
+    judge.check("An empty message arrives, and the connection stays open.", || {
+        let (network, mut socket) = socket();
+        network.send(b"\0\0").unwrap();
+        assert_next(&mut socket, "");
+    });
+    judge.check("A message of 65,535 bytes begins, and then the connection closes.", || {
+        assert_reads([&b"\xff\xffhel"[..]], &["an error"]);
+    });
     for bytes in [&b"\0\x05hel"[..], b"\0\x05", b"\0"] {
         judge.check("The connection closes in the middle of a message.", move || {
             assert_reads([bytes], &["an error"]);
         });
     }
+    judge.check("The connection is reset before a message, so a read fails.", || {
+        let (_, mut socket) = socket();
+        socket.ends_with_reset = true;
+        assert_next(&mut socket, "an error");
+    });
 }
 
 /// Sends the packets and closes the connection. Then checks what each `read_message` returns.
@@ -40,11 +53,15 @@ fn assert_reads(packets: impl IntoIterator<Item = &'static [u8]>, expected_resul
     drop(network);
 
     for expected in expected_results {
-        let result = match block_on(read_message(&mut socket)) {
-            Ok(Some(message)) => message.escape_ascii().to_string(),
-            Ok(None) => "the end".to_owned(),
-            Err(_) => "an error".to_owned(),
-        };
-        assert!(result == *expected, "`read_message` returns '{result}' instead of '{expected}'");
+        assert_next(&mut socket, expected);
     }
+}
+
+fn assert_next(socket: &mut Socket, expected: &str) {
+    let result = match block_on(read_message(socket)) {
+        Ok(Some(message)) => message.escape_ascii().to_string(),
+        Ok(None) => "the end".to_owned(),
+        Err(_) => "an error".to_owned(),
+    };
+    assert!(result == expected, "`read_message` returns '{result}' instead of '{expected}'");
 }

@@ -1,7 +1,9 @@
 //! A chat client shows the lines from its server, and notices from the rest of the program. Now and
 //! then, the start of a line is missing.
 //!
-//! Fix `run`. A notice must still be shown at once, even if a line has only partly arrived.
+//! Fix `run`. It must show each line when it is complete, and each notice at once, even if a line
+//! has only partly arrived. The text is UTF-8, and the last line may end without a newline. If a
+//! read fails, it must return the error.
 
 use std::io;
 

@@ -1,5 +1,5 @@
-//! Judges the exercise `chat`: lines must be shown whole, and a notice must not wait for the end of
-//! a line.
+//! Judges the exercise `chat`: lines must be shown whole, neither a line nor a notice may be held
+//! back, and a failed read must be an error.
 //!
 //! The runner compiles this file with the reader's `chat.rs`. Each scenario runs under many thread
 //! schedules, and fails if one of them panics or deadlocks.
@@ -18,6 +18,25 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     judge.check("Two lines arrive in three packets, with notices between them.", || {
         chat(&[b"he", b"l", b"lo\nbye\n"], &["notice", "notice", "hello", "bye"]);
     });
+    judge.check("A character of two bytes arrives in two packets.", || {
+        chat(&[b"caf\xc3", b"\xa9\n"], &["notice", "caf\u{e9}"]);
+    });
+    judge.check(
+        "The last line has no newline, and a notice comes before the server closes.",
+        || {
+            chat(&[b"bye", b""], &["notice", "bye"]);
+        },
+    );
+    judge.check("Three lines arrive in one packet, and a notice comes later.", || {
+        chat(&[b"hello\n\nbye\n", b""], &["hello", "", "bye", "notice"]);
+    });
+    judge.check("The connection is reset, so a read fails.", || {
+        let (_, mut socket) = socket();
+        socket.ends_with_reset = true;
+        let (_notify, notices) = mpsc::channel(1);
+        let result = block_on(run(socket, notices, |_| {}));
+        assert!(result.is_err(), "`run` returns {result:?} instead of the error");
+    });
     judge.check("The server closes the connection, while notices could still come.", || {
         let (_, socket) = socket();
         let (_notify, notices) = mpsc::channel(1);
@@ -25,7 +44,8 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     });
 }
 
-/// Sends the packets with a notice between each two, and checks what the client shows.
+/// Sends the packets with a notice between each two, and checks what the client shows. An empty
+/// packet stands for the end of the connection.
 fn chat(packets: &[&'static [u8]], expected: &[&str]) {
     let (server, socket) = socket();
     let (notify, notices) = mpsc::channel(packets.len());

@@ -1,10 +1,10 @@
-//! Judges the exercise `mailer`: every accepted mail must be sent, and the shutdown must end
+//! Judges the exercise `mailer`: every accepted mail must be sent once, and the shutdown must end
 //! although senders are left and keep sending.
 //!
 //! The runner compiles this file with the reader's `mailer.rs`. Each scenario runs under many
 //! thread schedules, and fails if one of them panics or deadlocks.
 
-use exercises::{Judge, Tally, block_on, note, role, take_time, together};
+use exercises::{Judge, Tally, block_on, note, role, take_time, together, until_others_wait};
 use tokio::sync::{Notify, mpsc};
 use tokio::task::yield_now;
 
@@ -22,13 +22,49 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         let sent = Notify::new();
         block_on(run(queue, sent.notified(), async |_| sent.notify_one()));
     });
+    judge.check("A handler reserves capacity before the stop, and uses it afterwards.", reserve);
+    judge.check("All senders are dropped, and the stop comes later.", || {
+        let (_, queue) = mpsc::channel(1);
+        let stop = Notify::new();
+        let signal = || {
+            until_others_wait();
+            stop.notify_one();
+        };
+        let mailer = || block_on(run(queue, stop.notified(), async |_| {}));
+        together([role("mailer", mailer), role("signal", signal)]);
+    });
+}
+
+/// Stops the mailer while one mail is in the queue, and a handler holds a permit for another.
+fn reserve() {
+    let (sender, queue) = mpsc::channel(2);
+    sender.try_send(1).unwrap();
+    let permit = sender.try_reserve().unwrap();
+    let sent = Tally::default();
+    let handler = || {
+        until_others_wait();
+        note!("uses its permit for mail 2");
+        permit.send(2);
+    };
+    let send = async |mail| {
+        note!("has sent mail {mail}");
+        sent.increment();
+    };
+    let mailer = || {
+        block_on(run(queue, async { note!("`stop` completes") }, send));
+        note!("`run` returns");
+    };
+
+    together([role("mailer", mailer), role("handler", handler)]);
+
+    assert!(sent.get() == 2, "`run` returns without waiting for the reserved mail");
 }
 
 /// If the shop `is_busy`, it queues another mail whenever one is sent after the stop.
 fn restart(is_busy: bool) {
     let (sender, queue) = mpsc::channel(TOO_MANY);
     let signal = Notify::new();
-    let [accepted, sent, stops] = [(); 3].map(|()| Tally::default());
+    let [accepted, started, sent, stops] = [(); 4].map(|()| Tally::default());
     let enqueue = || {
         take_time();
         let mail = accepted.get() + 1;
@@ -46,6 +82,8 @@ fn restart(is_busy: bool) {
         stops.increment();
     };
     let send = async |mail| {
+        note!("starts to send mail {mail}");
+        started.increment();
         yield_now().await;
         note!("has sent mail {mail}");
         assert!(sent.increment() < TOO_MANY, "the queue keeps accepting mails after the stop");
@@ -65,5 +103,9 @@ fn restart(is_busy: bool) {
         "{} of {} accepted mails are sent",
         sent.get(),
         accepted.get()
+    );
+    assert!(
+        started.get() == sent.get(),
+        "a mail is interrupted and sent again, so it may arrive twice"
     );
 }

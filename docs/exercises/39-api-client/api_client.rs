@@ -1,7 +1,8 @@
 //! A client logs in when it first needs an access token, and then reuses the token. That works for
 //! one request at a time. With two concurrent requests, the whole program hangs.
 //!
-//! Fix `token`. Concurrent requests must share one login. A request may be cancelled at any await.
+//! Fix `token`. Concurrent requests must share one login, whether they run on one thread or on
+//! several. A request may be cancelled at any await.
 
 use std::sync::Mutex;
 

@@ -1,13 +1,12 @@
-//! Judges the exercise `api-client`: concurrent requests on one thread must share one login, and a
-//! cancelled request must not hold up the next.
+//! Judges the exercise `api-client`: concurrent requests must share one login, and a cancelled
+//! request must not hold up the next.
 //!
 //! The runner compiles this file with the reader's `api_client.rs`. Each scenario runs under many
 //! thread schedules, and fails if one of them panics or deadlocks.
 
-use std::future::pending;
 use std::time::Duration;
 
-use exercises::{Judge, Tally, block_on, note, take_time};
+use exercises::{Judge, Tally, block_on, note, role, take_time, together, until_others_wait};
 use tokio::time::{sleep, timeout};
 
 use super::api_client::Client;
@@ -30,14 +29,63 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         assert!(tokens.0 == "token-1" && tokens.1 == "token-1", "the requests get {tokens:?}");
     });
 
-    judge.check("The first request times out during its login, while a second one waits.", || {
-        let client = Client::default();
-        let first = timeout(2 * SECOND, client.token(async || pending().await));
-        let second = async {
-            sleep(SECOND).await;
-            client.token(async || "token".to_owned()).await
-        };
-        let (_, token) = block_on(async { tokio::join!(first, second) });
-        assert!(token == "token", "the second request gets {token:?}");
+    judge.check("Three requests arrive during one login.", || three_requests(None));
+    judge.check("The first of three requests is cancelled during its login.", || {
+        three_requests(Some(1));
     });
+    judge.check("The second of three requests is cancelled while it waits.", || {
+        three_requests(Some(2));
+    });
+
+    judge.check("Two requests run on two threads.", two_threads);
+}
+
+fn two_threads() {
+    let client = Client::default();
+    let logins = Tally::default();
+    let ended = Tally::default();
+    let log_in = async || {
+        take_time();
+        note!("logs in");
+        let count = logins.increment();
+        assert!(count == 1, "the client logs in {count} times");
+        "token".to_owned()
+    };
+    let request = || {
+        let token = block_on(client.token(&log_in));
+        assert!(token == "token", "a request gets {token:?}");
+        ended.increment();
+    };
+    let observer = || {
+        until_others_wait();
+        assert!(ended.get() == 2, "a request misses the end of the login, and waits forever");
+    };
+    together([role("request-1", request), role("request-2", request), role("judge", observer)]);
+}
+
+/// Starts a request every second while a login takes ten, and one more when those have ended.
+fn three_requests(cancelled: Option<u32>) {
+    let client = Client::default();
+    let logins = Tally::default();
+    let request = async |number| {
+        sleep(number * SECOND).await;
+        note!("request {number} starts");
+        let log_in = async || {
+            note!("request {number} starts a login");
+            sleep(10 * SECOND).await;
+            let count = logins.increment();
+            assert!(count == 1, "the client logs in {count} times");
+            "token".to_owned()
+        };
+        if cancelled == Some(number) {
+            _ = timeout(5 * SECOND, client.token(log_in)).await;
+            note!("request {number} is cancelled");
+        } else {
+            let token = client.token(log_in).await;
+            note!("request {number} ends");
+            assert!(token == "token", "request {number} gets {token:?}");
+        }
+    };
+    block_on(async { tokio::join!(request(1), request(2), request(3)) });
+    block_on(request(4));
 }

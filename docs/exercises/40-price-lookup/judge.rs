@@ -18,23 +18,31 @@ const COFFEE_PRICE: u32 = 3;
 pub(crate) fn scenarios(judge: &mut Judge) {
     judge.spawned_threads = "task";
     judge.preemptions = 1;
-    judge.check("A lookup of coffee times out. Then the server recovers.", || look_up(1));
-    judge.check("Two lookups of coffee time out. Then the server recovers.", || look_up(2));
+    judge.check("A lookup of coffee times out. Then the server recovers.", || look_up(1, 0));
+    judge.check("Two lookups of coffee time out. Then the server recovers.", || look_up(2, 0));
     judge.check(
         "Three lookups of coffee time out, the last while it waits to send on the full connection. \
          Then the server recovers.",
-        || look_up(3),
+        || look_up(3, 0),
+    );
+    judge.check(
+        "Two lookups of coffee time out, the server answers the first, and a third one times out. \
+         Then the server recovers.",
+        || look_up(2, 1),
     );
 }
 
-/// Lets a number of lookups time out, and checks the ones that follow.
-fn look_up(timeouts: usize) {
+/// Lets lookups time out before and after the server's first reply, and checks the next ones.
+fn look_up(timeouts_before: usize, timeouts_after: usize) {
     let (requests, mut received) = mpsc::channel::<String>(1);
-    let (reply, replies) = mpsc::channel(timeouts + PRICES.len());
+    let (reply, replies) = mpsc::channel(timeouts_before + timeouts_after + PRICES.len());
+    let may_reply_once = Signal::default();
     let recovered = Signal::default();
     let server = async {
+        let mut signal = &may_reply_once;
         while let Some(item) = received.recv().await {
-            recovered.wait("until it recovers");
+            signal.wait("until it recovers");
+            signal = &recovered;
             let listed = PRICES.into_iter().find(|(name, _)| *name == item);
             let price = listed.map_or(COFFEE_PRICE, |(_, price)| price);
             note!("answers that {item} costs {price}");
@@ -43,11 +51,14 @@ fn look_up(timeouts: usize) {
     };
     let shop = async {
         let mut client = Client::new(requests, replies);
-        for _ in 0..timeouts {
-            _ = timeout(Duration::from_secs(1), client.price("coffee")).await;
-            note!("the lookup of coffee times out");
+        for (timeouts, signal) in [(timeouts_before, &may_reply_once), (timeouts_after, &recovered)]
+        {
+            for _ in 0..timeouts {
+                _ = timeout(Duration::from_secs(1), client.price("coffee")).await;
+                note!("the lookup of coffee times out");
+            }
+            signal.set();
         }
-        recovered.set();
         for (item, expected) in PRICES {
             let price = client.price(item).await;
             assert!(price == expected, "the price of {item} is {price} instead of {expected}");

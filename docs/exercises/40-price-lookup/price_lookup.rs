@@ -2,7 +2,8 @@
 //! The callers put a timeout around `price`. After the server has been slow once, all prices are
 //! wrong.
 //!
-//! Fix the client. It cannot change the protocol, or open another connection.
+//! Fix the client. Any number of calls may be cancelled, each at any await. The client cannot
+//! change the protocol, or open another connection.
 
 use tokio::sync::mpsc::{Receiver, Sender};
 

@@ -1,7 +1,9 @@
 //! A server handles two requests at a time. Its queue is bounded, so that clients have to wait when
 //! it is busy. Yet under load no client ever waits, and the server runs out of memory.
 //!
-//! Fix `serve`, so that the requests that cannot start yet stay in the queue.
+//! Fix `serve`, so that the requests that cannot start yet stay in the queue. The next one must
+//! start as soon as any has ended. When the queue closes, every request must still run to its end,
+//! and `serve` must return.
 
 use std::sync::Arc;
 

@@ -4,10 +4,10 @@
 //! The runner compiles this file with the reader's `busy_server.rs`. Each scenario runs under many
 //! thread schedules, and fails if one of them panics or deadlocks.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use exercises::{Judge, Tally, block_on, note, role, together, until_others_wait};
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::{Semaphore, mpsc, oneshot};
 
 use super::busy_server::serve;
 
@@ -21,6 +21,10 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     judge.preemptions = 0;
     judge
         .check("The queue holds one request. A client sends slow ones until it is full.", overload);
+    judge.check(
+        "Five requests arrive at once, and then the queue closes. Newer requests end sooner.",
+        burst,
+    );
 }
 
 /// Fills the server, and then lets the requests end one at a time.
@@ -53,6 +57,42 @@ fn overload() {
             until_others_wait();
         }
         drop(sender);
+    };
+    together([role("client", client), role("server", || block_on(serve(queue)))]);
+}
+
+fn burst() {
+    let (sender, queue) = mpsc::channel(MAX_ACCEPTED);
+    // Each running request has a sender here, which ends it.
+    let running = Arc::new(Mutex::new(Vec::new()));
+    for number in 1..=MAX_ACCEPTED {
+        let running = Arc::clone(&running);
+        let request = async move {
+            note!("starts request {number}");
+            let (end, may_end) = oneshot::channel();
+            running.lock().unwrap().push((number, end));
+            _ = may_end.await;
+        };
+        sender.try_send(request).unwrap();
+    }
+    let client = || {
+        until_others_wait();
+        assert!(sender.capacity() < MAX_ACCEPTED, "the server takes all requests from the queue");
+        note!("closes the queue");
+        drop(sender);
+        for left in (1..=MAX_ACCEPTED).rev() {
+            until_others_wait();
+            let mut running = running.lock().unwrap();
+            let expected = LIMIT.min(left);
+            assert!(
+                running.len() == expected,
+                "{} requests run instead of {expected}",
+                running.len()
+            );
+            let (number, end) = running.pop().unwrap();
+            assert!(end.send(()).is_ok(), "request {number} is cancelled before its end");
+            note!("request {number} ends");
+        }
     };
     together([role("client", client), role("server", || block_on(serve(queue)))]);
 }

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::{fs, io, process, thread};
 
-use crate::faults;
 use crate::report::{Failure, REPORT_FILE, RUN_MARKER, Report};
+use crate::{faults, tokio_api};
 
 /// The number of spurious wakeups in a run that has any. With one, two `if`s would pass for a loop.
 const SPURIOUS_WAKEUPS: usize = 3;
@@ -57,6 +57,7 @@ impl Judge {
         let result = interleave::try_holds(preemptions, move || {
             println!("{RUN_MARKER}");
             faults::start_run(spurious_wakeups);
+            tokio_api::task::start_run();
             scenario();
         });
         match result {

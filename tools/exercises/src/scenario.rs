@@ -4,7 +4,7 @@
 use std::pin::Pin;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, ready};
-use std::{fmt, io};
+use std::{fmt, io, mem};
 
 use interleave::sync::{Condvar, Mutex};
 use interleave::{note, thread};
@@ -115,13 +115,15 @@ pub struct Socket {
     packets: mpsc::UnboundedReceiver<&'static [u8]>,
     /// The rest of the packet that arrived last.
     unread: &'static [u8],
+    /// Whether the end of the connection is an error. It is false at first.
+    pub ends_with_reset: bool,
 }
 
 /// Returns a socket, and a sender for its packets. Dropping the sender closes the connection.
 #[expect(clippy::disallowed_methods, reason = "a scenario has only a few packets")]
 pub fn socket() -> (mpsc::UnboundedSender<&'static [u8]>, Socket) {
     let (sender, packets) = mpsc::unbounded_channel();
-    (sender, Socket { packets, unread: &[] })
+    (sender, Socket { packets, unread: &[], ends_with_reset: false })
 }
 
 impl AsyncRead for Socket {
@@ -133,6 +135,10 @@ impl AsyncRead for Socket {
         take_time();
         if self.unread.is_empty() {
             self.unread = ready!(self.packets.poll_recv(context)).unwrap_or_default();
+        }
+        if self.unread.is_empty() && mem::take(&mut self.ends_with_reset) {
+            note!("the read fails, because the connection was reset");
+            return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
         }
         let (bytes, rest) = self.unread.split_at(self.unread.len().min(buffer.remaining()));
         note!("reads \"{}\"", bytes.escape_ascii());

@@ -21,36 +21,132 @@ pub use tokio::select as real_select;
 
 /// Replaces `tokio::task` with tasks that the checker schedules.
 pub mod task {
+    use std::any::Any;
     use std::cell::Cell;
+    use std::error::Error;
     use std::future::poll_fn;
-    use std::pin::Pin;
-    use std::task::Poll;
+    use std::panic::AssertUnwindSafe;
+    use std::pin::{Pin, pin};
+    use std::sync::Mutex;
+    use std::task::{Context, Poll, ready};
+    use std::{fmt, io};
 
-    pub use shuttle::future::{JoinError, JoinHandle, yield_now};
+    use interleave::panic::{catch_unwind, resume_unwind};
+    pub use shuttle::future::yield_now;
 
-    shuttle::thread_local! {
-        static IS_SPAWNED: Cell<bool> = Cell::new(false);
+    // The threads of a scenario run on one OS thread, so they share these.
+    thread_local! {
+        static MAY_PANIC: Cell<bool> = const { Cell::new(false) };
+        static POLLS_IN_PROGRESS: Cell<usize> = const { Cell::new(0) };
     }
 
-    /// Returns whether the caller is a task from [`spawn`]. The checker gives each task a thread of
-    /// its own, so a judge has to ask this to notice one that would block a real runtime.
-    pub fn is_spawned() -> bool {
-        IS_SPAWNED.with(Cell::get)
+    pub(crate) fn start_run() {
+        MAY_PANIC.set(false);
+        POLLS_IN_PROGRESS.set(0);
+    }
+
+    /// Makes a panic end only its own task for the rest of the run, as in tokio. Otherwise it fails
+    /// the scenario, so that the reader sees its message.
+    pub fn tasks_may_panic() {
+        MAY_PANIC.set(true);
+    }
+
+    /// Returns whether a task from [`spawn`] is being polled. The checker gives each task a thread
+    /// of its own, so a judge has to ask this to notice one that would block a real runtime.
+    pub fn is_any_task_running() -> bool {
+        POLLS_IN_PROGRESS.get() > 0
     }
 
     /// Starts a task.
     pub fn spawn<F: Future<Output: Send> + Send + 'static>(future: F) -> JoinHandle<F::Output> {
-        shuttle::future::spawn(async {
-            IS_SPAWNED.with(|is_spawned| is_spawned.set(true));
-            future.await
-        })
+        JoinHandle(shuttle::future::spawn(async {
+            let mut future = pin!(future);
+            poll_fn(|context| {
+                POLLS_IN_PROGRESS.set(POLLS_IN_PROGRESS.get() + 1);
+                let poll = catch_if_allowed(|| future.as_mut().poll(context));
+                POLLS_IN_PROGRESS.set(POLLS_IN_PROGRESS.get() - 1);
+                poll?.map(Ok)
+            })
+            .await
+        }))
     }
 
     /// Calls `work` on a thread that may block.
     pub fn spawn_blocking<T: Send + 'static>(
         work: impl FnOnce() -> T + Send + 'static,
     ) -> JoinHandle<T> {
-        shuttle::future::spawn(async { work() })
+        JoinHandle(shuttle::future::spawn(async { catch_if_allowed(work) }))
+    }
+
+    fn catch_if_allowed<T>(work: impl FnOnce() -> T) -> Result<T, JoinError> {
+        if !MAY_PANIC.get() {
+            return Ok(work());
+        }
+        let result = catch_unwind(AssertUnwindSafe(work));
+        result.map_err(|panic| JoinError { panic: Some(Mutex::new(panic)) })
+    }
+
+    /// A future for the result of a task. Dropping it lets the task continue.
+    #[derive(Debug)]
+    pub struct JoinHandle<T>(shuttle::future::JoinHandle<Result<T, JoinError>>);
+
+    impl<T> JoinHandle<T> {
+        /// Cancels the task.
+        pub fn abort(&self) {
+            self.0.abort();
+        }
+
+        /// Returns whether the task has ended.
+        pub fn is_finished(&self) -> bool {
+            self.0.is_finished()
+        }
+    }
+
+    impl<T> Future for JoinHandle<T> {
+        type Output = Result<T, JoinError>;
+
+        fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+            let result = ready!(Pin::new(&mut self.0).poll(context));
+            Poll::Ready(result.unwrap_or(Err(JoinError { panic: None })))
+        }
+    }
+
+    /// The error for a task that has panicked or was aborted.
+    #[derive(Debug)]
+    pub struct JoinError {
+        /// The mutex makes the error `Sync`, as it is in tokio.
+        panic: Option<Mutex<Box<dyn Any + Send>>>,
+    }
+
+    impl JoinError {
+        /// Returns whether the task has panicked.
+        pub fn is_panic(&self) -> bool {
+            self.panic.is_some()
+        }
+
+        /// Returns whether the task was aborted.
+        pub fn is_cancelled(&self) -> bool {
+            self.panic.is_none()
+        }
+
+        /// Returns the payload of the task's panic.
+        pub fn into_panic(self) -> Box<dyn Any + Send> {
+            self.panic.expect("the task was aborted, and has not panicked").into_inner().unwrap()
+        }
+    }
+
+    impl fmt::Display for JoinError {
+        fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.write_str(if self.is_panic() { "task panicked" } else { "task was cancelled" })
+        }
+    }
+
+    impl Error for JoinError {}
+
+    impl From<JoinError> for io::Error {
+        fn from(error: JoinError) -> Self {
+            Self::other(error)
+        }
     }
 
     /// A set of tasks. Dropping it aborts them.
@@ -97,7 +193,7 @@ pub mod task {
             .await
         }
 
-        /// Waits for all tasks, and returns their results.
+        /// Waits for all tasks, and returns their results. If one of them panics, so does this.
         ///
         /// # Cancel safety
         ///
@@ -105,7 +201,7 @@ pub mod task {
         pub async fn join_all(mut self) -> Vec<T> {
             let mut results = Vec::new();
             while let Some(result) = self.join_next().await {
-                results.push(result.expect("only dropping the set aborts its tasks"));
+                results.push(result.unwrap_or_else(|error| resume_unwind(error.into_panic())));
             }
             results
         }

@@ -50,7 +50,7 @@ fn every_exercise_is_explained_and_listed() {
         let headings: Vec<_> = about.lines().filter(|line| line.starts_with("## ")).collect();
         assert_eq!(headings, ["## Hint 1", "## Hint 2", "## Explanation"], "{folder}");
         for link in about.split("](").skip(1) {
-            let target = link.split(')').next().unwrap();
+            let target = link.split([')', '#']).next().unwrap();
             assert!(Path::new(ROOT).join(&folder).join(target).is_file(), "{folder}: {target}");
         }
     }
