@@ -148,7 +148,7 @@ pub(crate) fn repository() -> &'static Path {
 }
 
 /// Returns the repository, or the copy of a part of it that a test names in `EXERCISES_ROOT`.
-fn root() -> PathBuf {
+pub(crate) fn root() -> PathBuf {
     env::var_os("EXERCISES_ROOT").map_or_else(|| repository().to_owned(), PathBuf::from)
 }
 
@@ -162,23 +162,31 @@ pub(crate) fn prepare_readers_folder(exercises: &[Exercise]) -> io::Result<()> {
     let folder = readers_folder();
     fs::create_dir_all(&folder)?;
     create_if_missing(&folder.join("Cargo.toml"), MANIFEST.as_bytes())?;
-    let mut library = File::options().create(true).append(true).open(folder.join("lib.rs"))?;
-    let declared = read(&folder.join("lib.rs"))?;
-    if !declared.is_empty() && !declared.ends_with('\n') {
-        writeln!(library)?;
-    }
     for exercise in exercises {
         create_if_missing(&exercise.path(), exercise.original.as_bytes())?;
-        let declaration = format!("pub mod {};", exercise.module());
-        if !declared.contains(&declaration) {
-            writeln!(library, "{declaration}")?;
-        }
+        declare_module(&folder, "pub", &exercise.module())?;
     }
     Ok(())
 }
 
+/// Adds a module to the `lib.rs` in `folder`, unless it is there already. `prefix` has the module's
+/// attributes and its visibility.
+pub(crate) fn declare_module(folder: &Path, prefix: &str, name: &str) -> io::Result<()> {
+    let path = folder.join("lib.rs");
+    let mut library = File::options().create(true).append(true).open(&path)?;
+    let declared = read(&path)?;
+    let declaration = format!("mod {name};");
+    if declared.contains(&declaration) {
+        return Ok(());
+    }
+    if !declared.is_empty() && !declared.ends_with('\n') {
+        writeln!(library)?;
+    }
+    writeln!(library, "{prefix} {declaration}")
+}
+
 /// Writes a new file, or returns `false` if there is one of that name already.
-fn create_if_missing(path: &Path, content: &[u8]) -> io::Result<bool> {
+pub(crate) fn create_if_missing(path: &Path, content: &[u8]) -> io::Result<bool> {
     match File::create_new(path) {
         Ok(mut file) => file.write_all(content).map(|()| true),
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(false),

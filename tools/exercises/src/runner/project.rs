@@ -12,10 +12,31 @@ pub(crate) mod session;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use crate::exercise::{read, repository};
+use crate::exercise::{create_if_missing, declare_module, read, repository, root};
 
 /// The folder of the projects, relative to the repository.
 const PROJECTS: &str = "docs/projects";
+
+/// Makes the reader's folder a crate, so that an editor can complete and check the code in it.
+const MANIFEST: &str = r#"# This is for your editor. The runner does not use it.
+[package]
+name = "my-projects"
+edition = "2024"
+
+[lib]
+path = "lib.rs"
+
+[dependencies]
+crossbeam-channel = "0.5"
+fastrand = "2"
+flume = { version = "0.12", default-features = false, features = ["async"] }
+futures-util = { version = "0.3", default-features = false, features = ["std"] }
+parking_lot = "0.13"
+scopeguard = "1"
+tokio = { version = "1", features = ["macros", "rt-multi-thread", "sync", "time"] }
+
+[workspace]
+"#;
 
 /// A recipe for the reader to write.
 #[derive(Debug)]
@@ -79,9 +100,28 @@ impl Project {
         file_names(&repository().join(PROJECTS))?.iter().map(|name| Self::load(name)).collect()
     }
 
-    /// Returns the usual place of the reader's file. Git ignores that folder.
-    fn default_file(&self) -> PathBuf {
-        repository().join("my-projects").join(self.name.replace('-', "_") + ".rs")
+    /// Adds the project to the crate in `my-projects`, which git ignores, and returns the path of
+    /// the reader's file there. It keeps everything that the reader wrote.
+    fn add_to_readers_crate(&self) -> io::Result<PathBuf> {
+        let folder = root().join("my-projects");
+        fs::create_dir_all(&folder)?;
+        create_if_missing(&folder.join("Cargo.toml"), MANIFEST.as_bytes())?;
+        let module = self.name.replace('-', "_");
+        declare_module(&folder, "pub", &module)?;
+
+        // The starting file re-exports the same types as the recipe's file does from its siblings.
+        let source = self.source.strip_prefix(repository()).expect("it is in the repository");
+        for line in read(&self.source)?.lines() {
+            if let Some(import) = line.strip_prefix("pub use super::")
+                && let Some((sibling, _)) = import.split_once("::")
+            {
+                let file = Path::new("..").join(source).with_file_name(format!("{sibling}.rs"));
+                let path = file.display().to_string().replace('\\', "/");
+                let prefix = format!("#[allow(dead_code)]\n#[path = \"{path}\"]\npub");
+                declare_module(&folder, &prefix, sibling)?;
+            }
+        }
+        Ok(folder.join(module + ".rs"))
     }
 
     /// Writes the starting file, unless the reader already has a file there.

@@ -8,8 +8,8 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
-use crate::Outcome;
 use crate::proof::patch;
+use crate::{Outcome, Sandbox};
 
 const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
@@ -85,6 +85,58 @@ fn a_project_for_a_variant_has_all_test_files_that_the_variants_share() {
     }
 }
 
+/// Lets the runner write a project's files into `my-projects`, without compiling its tests.
+fn start(sandbox: &Sandbox, project: &Path) {
+    let mut command = sandbox.command(&["build", "--check"]);
+    command.arg(project.file_name().unwrap());
+    // Without this file, the runner stops as soon as it looks for its libraries.
+    let outcome = Outcome::of(command.env("EXERCISES_CARGO_MESSAGES", "no-such-file"));
+    assert!(outcome.text.contains("cannot read no-such-file"), "{outcome:?}");
+}
+
+#[test]
+fn cargo_can_check_the_starting_files() {
+    let sandbox = Sandbox::new(&["01-counter"]);
+    let folder = sandbox.0.path().join("my-projects");
+    for project in projects() {
+        start(&sandbox, &project);
+        // A starting file may use the other files of its recipe.
+        for file in entries(source(&project).parent().unwrap()) {
+            let copy = sandbox.0.path().join(file.strip_prefix(REPOSITORY).unwrap());
+            if file.is_file() {
+                fs::create_dir_all(copy.parent().unwrap()).unwrap();
+                fs::copy(file, copy).unwrap();
+            }
+        }
+    }
+    // These versions have been downloaded already.
+    fs::copy(Path::new(REPOSITORY).join("Cargo.lock"), folder.join("Cargo.lock")).unwrap();
+
+    let mut cargo = Command::new(env!("CARGO"));
+    cargo.current_dir(&folder).args(["check", "--offline", "--target-dir"]);
+    let Outcome { status, text } = Outcome::of(cargo.arg(env!("CARGO_TARGET_TMPDIR")));
+    assert_eq!(status, Some(0), "{text}");
+    let library = fs::read_to_string(folder.join("lib.rs")).unwrap();
+    for project in projects() {
+        let module = project.file_name().unwrap().to_str().unwrap().replace('-', "_");
+        assert!(library.contains(&format!("pub mod {module};")), "{library}");
+    }
+}
+
+#[test]
+fn starting_a_project_again_keeps_what_the_reader_wrote() {
+    let sandbox = Sandbox::new(&["01-counter"]);
+    let project = Path::new(REPOSITORY).join("docs/projects/rate-limiter");
+    start(&sandbox, &project);
+    for name in ["Cargo.toml", "lib.rs", "rate_limiter.rs"] {
+        let file = sandbox.0.path().join("my-projects").join(name);
+        let edited = fs::read_to_string(&file).unwrap() + "an edit\n";
+        fs::write(&file, &edited).unwrap();
+        start(&sandbox, &project);
+        assert_eq!(fs::read_to_string(&file).unwrap(), edited);
+    }
+}
+
 #[test]
 fn a_test_that_hangs_is_stopped() {
     let project = Path::new(REPOSITORY).join("docs/projects/semaphore");
@@ -95,6 +147,25 @@ fn a_test_that_hangs_is_stopped() {
 
     let outcome = Outcome::of(check(&project, &file).env("EXERCISES_TIMEOUT", "1"));
     assert!(outcome.status == Some(1) && outcome.text.contains("stopped after 1 s"), "{outcome:?}");
+}
+
+/// With a real channel or thread-local, a schedule test could hang or reject a correct solution.
+#[test]
+fn the_checker_replaces_what_it_supports_and_the_reader_is_told_about_the_rest() {
+    let project = Path::new(REPOSITORY).join("docs/projects/semaphore");
+    let recipe = fs::read_to_string(source(&project)).unwrap();
+    let additions = "
+        thread_local!(static NUMBER: u32 = 0);
+        fn supported() -> &'static std::thread::LocalKey<u32> { &NUMBER }
+        fn unsupported(sender: flume::Sender<u32>) { sender.downgrade(); }";
+    let folder = TempDir::new().unwrap();
+    let file = folder.path().join("mine.rs");
+    fs::write(&file, recipe + additions).unwrap();
+
+    let Outcome { status, text } = Outcome::of(&mut check(&project, &file));
+    assert_eq!(status, Some(1), "{text}");
+    assert!(text.contains("`downgrade`") && text.contains("Please do without"), "{text}");
+    assert!(!text.contains("LocalKey"), "{text}");
 }
 
 #[test]

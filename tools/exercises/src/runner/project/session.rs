@@ -55,7 +55,10 @@ pub(crate) fn run(arguments: &Arguments) -> io::Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     };
     let project = Project::load(name)?;
-    let file = path::absolute(arguments.file.clone().unwrap_or_else(|| project.default_file()))?;
+    let file = match &arguments.file {
+        Some(file) => path::absolute(file)?,
+        None => path::absolute(project.add_to_readers_crate()?)?,
+    };
     project.start(&file)?;
     let judge = Judge::new(&project, &file)?;
     let session = Session { project: &project, file: &file, judge, hints: Mutex::default() };
