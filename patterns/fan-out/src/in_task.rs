@@ -270,6 +270,9 @@ where
         // Lets other tasks run now and then, even if the work never waits.
         ready!(poll_proceed(context)).made_progress();
 
+        // Even a full fan-out polls the stop future, which may need several polls, or hold a lock.
+        self.poll_stop(context);
+
         // The running work goes first, because a busy input could use up the task's whole budget.
         if let Poll::Ready(Some(result)) = self.running.poll_next_unpin(context) {
             return Poll::Ready(Some(result));
@@ -288,15 +291,21 @@ where
 
     /// Polls for the next item to start.
     fn poll_item(&mut self, context: &mut Context<'_>) -> Poll<Option<Item>> {
-        let Some(stop) = &mut self.stop else { return Poll::Ready(None) };
-        if stop.as_mut().poll(context).is_ready() {
-            self.stop = None;
+        self.poll_stop(context);
+        if self.stop.is_none() {
             return Poll::Ready(None);
         }
 
         match self.pushed.pop_front() {
             Some(item) => Poll::Ready(Some(item)),
             None => self.input.poll_next_unpin(context),
+        }
+    }
+
+    fn poll_stop(&mut self, context: &mut Context<'_>) {
+        let Some(stop) = &mut self.stop else { return };
+        if stop.as_mut().poll(context).is_ready() {
+            self.stop = None;
         }
     }
 

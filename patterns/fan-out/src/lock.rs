@@ -29,7 +29,7 @@ use tokio::task::coop::consume_budget;
 ///
 /// # Cancel safety
 ///
-/// Dropping the future cancels the running work at its next `.await` and discards all results.
+/// Dropping the future discards all results, and cancels the running work when it is next suspended.
 ///
 /// # Examples
 ///

@@ -12,7 +12,7 @@ use std::rc::Rc;
 use fan_out::{FanOut, fan_out, try_fan_out};
 use futures_util::{StreamExt, stream};
 use shutdown::Shutdown;
-use tokio::sync::oneshot;
+use tokio::sync::{Mutex, oneshot};
 use tokio::task::coop::consume_budget;
 use tokio::task::yield_now;
 use tokio::time::Instant;
@@ -146,6 +146,38 @@ async fn a_stop_after_ten_results_keeps_those_and_the_running_ones() {
 async fn items_that_finish_after_a_stop_keep_their_order() {
     let results = FanOut::new([4, 3, 2, 1], 3, sleep_seconds).until(sleep_seconds(1));
     assert_eq!(finish(results.in_order()).await, [4, 3, 2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stop_that_waits_twice_is_noticed_while_the_fan_out_is_full() {
+    let stop = async {
+        sleep_seconds(1).await;
+        sleep_seconds(1).await;
+    };
+    let results = FanOut::new([10, 11], 1, sleep_seconds).until(stop);
+    assert_eq!(finish(results.in_order()).await, [10]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stop_may_share_a_lock_with_the_work() {
+    let connection = Mutex::new(());
+    let request = async |seconds| {
+        let _connection = connection.lock().await;
+        sleep_seconds(seconds).await
+    };
+    let results = FanOut::new([2, 3, 4], 2, request).until(request(1));
+    assert_eq!(finish(results.in_order()).await, [2, 3]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stop_from_the_work_function_keeps_the_next_item_from_starting() {
+    let shutdown = Shutdown::new();
+    let work = |seconds| {
+        shutdown.stop();
+        sleep_seconds(seconds)
+    };
+    let results = FanOut::new([1, 2], 2, work).until(shutdown.stopped());
+    assert_eq!(finish(results.in_order()).await, [1]);
 }
 
 #[tokio::test(start_paused = true)]
