@@ -11,7 +11,7 @@
 //! These tests also judge the project "Build it yourself". Only those that its optional stage lists
 //! may depend on a choice that Figure 2 leaves open.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 
 use raft::figure2::{Body, ELECTION_TIMEOUT, EntryId, Message, Term};
 
@@ -132,6 +132,26 @@ fn a_candidate_follows_the_winner_of_its_term() {
     // This vote would have completed its majority.
     server.receive(3, term, Body::VoteGranted);
     assert_eq!(server.node.leader(), Some(2));
+}
+
+#[test]
+fn a_node_names_only_the_leader_of_its_current_term() {
+    let mut server = Server::new(1, 3, &[]);
+    server.receive(2, 1, append(START, &[], 0));
+    assert_eq!(server.node.leader(), Some(2));
+
+    server.votes_for(3, 2, START);
+    assert_eq!(server.node.leader(), None, "term 2 has a candidate, but no leader yet");
+
+    server.receive(3, 2, append(START, &[], 0));
+    server.start_election();
+    assert_eq!(server.node.leader(), None, "its own election has started a new term");
+
+    let term = server.win_election([2]);
+    assert_eq!(server.node.leader(), Some(1));
+
+    server.receive(2, term + 1, Body::Rejected { next_index: 1 });
+    assert_eq!(server.node.leader(), None, "the sender of a reply need not be a leader");
 }
 
 #[test]
@@ -372,6 +392,28 @@ fn a_reply_from_an_earlier_term_does_not_count_as_a_replica() {
     server.receive(2, first_term, accepted(1));
     server.tick();
     assert_eq!(server.node.commit_index(), 0, "the reply may be about an entry that was replaced");
+}
+
+/// The logs match only up to index 1. A leader that retries from the end of the follower's log, or
+/// from the end of its own, is rejected forever.
+#[test]
+fn a_rejected_leader_goes_back_even_if_the_followers_log_is_longer() {
+    let mut leader = Server::new(1, 2, &[1, 3]);
+    let mut follower = Server::new(2, 2, &[1, 2, 2]);
+    let term = leader.win_election([2]);
+
+    let mut requests = VecDeque::new();
+    for _ in 0..20 {
+        requests.extend(leader.tick().into_iter().map(|message| message.body));
+        let request = requests.pop_front().expect("a leader sends a heartbeat on every tick");
+        for reply in follower.receive(1, term, request) {
+            if matches!(reply, Body::AppendAccepted { .. }) {
+                return;
+            }
+            requests.extend(leader.receive(2, term, reply));
+        }
+    }
+    panic!("the follower has accepted none of 20 requests");
 }
 
 #[test]
