@@ -1,14 +1,17 @@
-//! A stress test of the broadcast hub on real threads. Subscribers must see messages in order, and
-//! must be told exactly how many they missed.
+//! Stress tests of the broadcast hub on real threads. Subscribers must see messages in order, must
+//! be told exactly how many they missed, and must learn that the hub is gone.
 //!
 //! Rounds repeat for a tenth of a second. Set `STRESS_SECONDS=180` for a longer run.
 //!
 //! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
-use std::env;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::time::{Duration, Instant};
+use std::{env, hint, thread};
 
 use futures_util::FutureExt;
+use futures_util::future::join_all;
+use tokio::runtime::Handle;
 use tokio::task::{JoinSet, yield_now};
 use tokio::time::timeout;
 
@@ -29,6 +32,48 @@ async fn random_operations_keep_the_order_and_count_every_gap() {
         timeout(HANG_TIMEOUT, round_with_gaps()).await.expect("a task hangs");
         timeout(HANG_TIMEOUT, round_without_gaps()).await.expect("a task hangs");
     }
+}
+
+/// If `drop` compares `Arc::strong_count` with 1, both threads can see 2, and neither closes the hub.
+/// The schedule tests cannot find that, because the checker does not switch threads at an `Arc`.
+#[tokio::test(start_paused = true)]
+async fn two_threads_that_drop_their_clones_in_step_close_every_hub() {
+    // Each round starts new threads, because the previous two may have shared one core.
+    for _ in 0..30 {
+        let hubs: Vec<Hub<u64>> = (0..200).map(|_| Hub::new(1)).collect();
+        let subscribers = join_all(hubs.iter().map(Hub::subscribe)).await;
+
+        drop_in_step([hubs.clone(), hubs]);
+        for mut subscriber in subscribers {
+            let end = timeout(HANG_TIMEOUT, subscriber.recv()).await;
+            assert_eq!(end, Ok(None), "both clones are gone, but the hub is still open");
+        }
+    }
+}
+
+/// Drops each list on a thread of its own, and the hubs with the same index at the same moment.
+///
+/// The threads spin, because a `Barrier` would release them too far apart. That is slow without two
+/// free cores, so after a deadline they no longer wait for each other.
+fn drop_in_step(lists: [Vec<Hub<u64>>; 2]) {
+    let deadline = Instant::now() + Duration::from_millis(100);
+    let arrivals = AtomicUsize::new(0);
+    let runtime = Handle::current();
+    let drop_all = |hubs| {
+        let _context = runtime.enter();
+        for (step, hub) in (1..).zip(hubs) {
+            arrivals.fetch_add(1, SeqCst);
+            while arrivals.load(SeqCst) < 2 * step && Instant::now() < deadline {
+                hint::spin_loop();
+            }
+            drop(hub);
+        }
+    };
+    thread::scope(|scope| {
+        for hubs in lists {
+            scope.spawn(|| drop_all(hubs));
+        }
+    });
 }
 
 /// One publisher overruns a small hub and closes it, while subscribers come and go.

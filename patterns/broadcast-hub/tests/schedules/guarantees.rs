@@ -31,6 +31,23 @@ fn a_waiting_subscriber_is_always_woken() {
     assert!(schedules > 3);
 }
 
+#[test]
+fn all_subscribers_see_two_publishers_in_the_same_order() {
+    let schedules = holds(1, || {
+        let hub = Hub::new(2);
+        let mut first = block_on(hub.subscribe());
+        let mut second = block_on(hub.subscribe());
+        let shared = hub.clone();
+        let publisher = thread::spawn(move || block_on(shared.publish(1)));
+        block_on(hub.publish(2));
+        publisher.join().unwrap();
+
+        until_others_wait();
+        assert_eq!(block_on(first.recv()), block_on(second.recv()), "the orders differ");
+    });
+    assert!(schedules > 1);
+}
+
 /// The hub stays open, because closing it would make up for a lost wakeup.
 #[test]
 fn a_subscriber_whose_message_is_evicted_is_woken_for_the_next() {
@@ -137,6 +154,20 @@ fn a_message_that_is_published_just_before_the_hub_closes_is_received() {
         assert_eq!(receive_all(subscriber), [(0, 1)]);
     });
     assert!(schedules > 3);
+}
+
+#[test]
+fn dropping_the_last_two_clones_at_once_closes_the_hub() {
+    let schedules = holds(PREEMPTIONS, || {
+        let hub = Hub::new(1);
+        let subscriber = block_on(hub.subscribe());
+        let clone = hub.clone();
+        thread::spawn(move || drop(clone));
+        drop(hub);
+
+        assert_eq!(receive_all(subscriber), []);
+    });
+    assert!(schedules > 1);
 }
 
 #[test]
