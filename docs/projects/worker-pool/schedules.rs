@@ -3,7 +3,9 @@
 extern crate interleave as crossbeam_channel;
 extern crate interleave as flume;
 extern crate interleave as parking_lot;
+#[macro_use]
 extern crate interleave as std;
+extern crate interleave_tokio as tokio;
 
 include!(env!("PROJECT_VARIANT"));
 

@@ -43,7 +43,8 @@ const PAUSED_CLOCK_NOTE: &str = "The clock is paused.";
 /// Follows the errors of the schedule tests, which are shown only if the contract tests compile.
 const CHECKER_LACKS_IT: &str = "\
 Your file compiles with the real crates. But the schedule tests replace their threads,
-locks and channels with the checker's, which lack some methods. Please do without this one.";
+locks and channels with the checker's, which lack some types and methods.
+Please do without what these errors name.";
 
 /// The result of checking the reader's file.
 #[derive(Debug)]
