@@ -43,7 +43,7 @@ pub(crate) async fn start_receivers(folder: &Path) -> anyhow::Result<Config> {
         receiver = [
             {{ name = 'shop', url = '{url}/shop', retry_delay = 1 }},
             {{ name = 'archive', url = '{url}/archive', limit = 1 }},
-            {{ name = 'warehouse', url = '{url}/warehouse', retry_delay = 0.2, cooldown = 5 }},
+            {{ name = 'warehouse', url = '{url}/warehouse', workers = 4, retry_delay = 0.2, cooldown = 5 }},
         ]"
     );
     Ok(toml::from_str(&config)?)

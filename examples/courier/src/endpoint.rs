@@ -59,11 +59,15 @@ impl Endpoint {
             let burst = limit.get().div_ceil(100);
             RateLimiter::new(Rate::per_second(limit.get()).with_burst(burst))
         });
+        let workers = u32::try_from(config.workers).expect("the configuration was validated");
+        // One hiccup can fail the requests of all workers, and those must be less than half.
+        let min_calls = (2 * workers + 1).max(10);
         let breaker = CircuitBreaker::new(Policy {
             failure_percent: 50,
-            // Long enough for ten requests to a quiet receiver, or ten timeouts of a single worker.
-            window: Duration::from_mins(5),
-            min_calls: 10,
+            // Just long enough for `min_calls` requests that hang. In a longer window, the earlier
+            // successes of a busy receiver would hide an outage for longer.
+            window: REQUEST_TIMEOUT * min_calls.div_ceil(workers),
+            min_calls,
             call_timeout: REQUEST_TIMEOUT,
             cooldown: config.cooldown,
         });
@@ -181,6 +185,9 @@ mod tests {
     use std::future::{pending, ready};
     use std::pin::pin;
 
+    use tokio::task::JoinSet;
+    use tokio::time::advance;
+
     use super::*;
 
     fn one_request_per_second() -> Endpoint {
@@ -188,24 +195,57 @@ mod tests {
         Endpoint::new(&toml::from_str(config).unwrap()).unwrap()
     }
 
-    #[tokio::test(start_paused = true)]
-    async fn a_single_worker_whose_requests_hang_opens_the_circuit() {
-        let endpoint = one_request_per_second();
-        for _ in 0..10 {
-            let result = endpoint.breaker.call(pending(), |()| false).await;
-            assert_eq!(result, Err(CallError::TimedOut));
+    fn with_workers(workers: usize) -> Endpoint {
+        let config = format!("name = 'shop'\nurl = 'http://shop.example.org'\nworkers = {workers}");
+        Endpoint::new(&toml::from_str(&config).unwrap()).unwrap()
+    }
+
+    /// Makes requests that succeed or fail at once, at a rate of 100 per second.
+    async fn respond(endpoint: &Endpoint, requests: usize, fails: bool) {
+        for _ in 0..requests {
+            advance(Duration::from_millis(10)).await;
+            let _ = endpoint.breaker.call(ready(()), |()| fails).await;
         }
+    }
+
+    /// Makes one request for each worker at the same time, and lets them all time out.
+    async fn hang(endpoint: &Endpoint, workers: usize) {
+        let mut requests = JoinSet::new();
+        for _ in 0..workers {
+            let breaker = endpoint.breaker.clone();
+            requests.spawn(async move { breaker.call(pending(), |()| false).await });
+        }
+        requests.join_all().await;
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_busy_receiver_that_refuses_requests_is_down_within_23_seconds() {
+        let endpoint = with_workers(16);
+        respond(&endpoint, 300 * 100, false).await;
+        respond(&endpoint, 23 * 100, true).await;
         assert!(endpoint.is_down());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn two_failures_per_minute_open_the_circuit_of_a_quiet_receiver() {
-        let endpoint = one_request_per_second();
-        for _ in 0..10 {
-            tokio::time::advance(Duration::from_secs(30)).await;
-            endpoint.breaker.call(ready(()), |()| true).await.unwrap();
+    async fn a_busy_receiver_that_hangs_is_down_after_one_window() {
+        for (workers, seconds) in [(1, 150), (2, 75), (3, 60), (16, 45), (1000, 45)] {
+            let endpoint = with_workers(workers);
+            respond(&endpoint, 60 * 100, false).await;
+            for _ in 0..seconds / REQUEST_TIMEOUT.as_secs() {
+                hang(&endpoint, workers).await;
+            }
+            assert!(endpoint.is_down(), "{workers} workers");
         }
-        assert!(endpoint.is_down());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn one_hiccup_that_fails_the_requests_of_all_workers_does_not_open_the_circuit() {
+        for workers in [1, 5, 16, 1000] {
+            let endpoint = with_workers(workers);
+            hang(&endpoint, workers).await;
+            respond(&endpoint, 2 * workers, false).await;
+            assert!(!endpoint.is_down(), "{workers} workers");
+        }
     }
 
     #[tokio::test(start_paused = true)]

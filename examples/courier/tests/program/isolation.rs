@@ -74,8 +74,8 @@ async fn dead_hanging_and_limited_receivers_do_not_delay_another_one() {
             good.wait_for_bodies(number).await;
         }
 
-        // It takes ten failures, and by then each worker may have sent again.
-        assert!(dead.requests().len() <= 2 * WORKERS, "{} requests", dead.requests().len());
+        // It takes `2 * WORKERS + 1` failures, and by then the other workers may have sent again.
+        assert!(dead.requests().len() <= 3 * WORKERS, "{} requests", dead.requests().len());
         assert!(limited.requests().len() as u64 <= 1 + start.elapsed().as_secs());
     })
     .await;
