@@ -70,6 +70,21 @@ struct Host {
     retry: Retry,
 }
 
+impl Host {
+    fn new(slots: usize, rate: Rate) -> Self {
+        Self {
+            slots: Semaphore::new(slots),
+            limiter: RateLimiter::new(rate),
+            retry: Retry::new(Policy::default()),
+        }
+    }
+
+    /// Holds back all new requests for `delay`, or for [`MAX_PAUSE`] if that is shorter.
+    fn pause(&self, delay: Duration) {
+        self.limiter.pause(delay.min(MAX_PAUSE));
+    }
+}
+
 impl Crawler {
     pub(crate) fn new(
         starts: &[Url],
@@ -78,12 +93,7 @@ impl Crawler {
     ) -> reqwest::Result<Self> {
         let mut hosts = HashMap::new();
         for start in starts {
-            let host = Host {
-                slots: Semaphore::new(limits.per_host),
-                limiter: RateLimiter::new(limits.rate),
-                retry: Retry::new(Policy::default()),
-            };
-            hosts.insert(start.authority().to_owned(), host);
+            hosts.insert(start.authority().to_owned(), Host::new(limits.per_host, limits.rate));
         }
 
         let client = Client::builder()
@@ -146,9 +156,8 @@ impl Crawler {
         let status = response.status();
         info!("{status}");
         if let Some(delay) = response.headers().get("retry-after").and_then(parse_retry_after) {
-            let pause = delay.min(MAX_PAUSE);
-            warn!("the host asks for a pause of {delay:.0?}, and gets {pause:.0?}");
-            host.limiter.pause(pause);
+            warn!("the host asks for a pause of {delay:.0?}");
+            host.pause(delay);
         }
         if status.is_client_error() || status.is_server_error() {
             return Err(Failure::Status(status));
@@ -166,5 +175,22 @@ fn classify(result: &Result<Page, Failure>) -> Next {
         Err(Failure::Status(status)) if matches!(status.as_u16(), 429 | 502..=504) => Next::Retry,
         Err(Failure::Request(_) | Failure::Read(ReadError::Body(_))) => Next::Retry,
         _ => Next::Return,
+    }
+}
+
+/// This test needs a paused clock, which the tests of the whole program cannot have.
+#[cfg(test)]
+mod tests {
+    use tokio::time::timeout;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_ban_pauses_a_host_for_an_hour_at_most() {
+        let host = Host::new(1, Rate::per_second(1));
+        host.pause(Duration::from_hours(24));
+
+        assert!(timeout(Duration::from_mins(59), host.limiter.acquire()).await.is_err());
+        assert!(timeout(Duration::from_mins(2), host.limiter.acquire()).await.is_ok());
     }
 }

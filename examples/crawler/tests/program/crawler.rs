@@ -1,7 +1,5 @@
 //! The guarantees of the finished crawler.
 
-use std::io;
-use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -94,21 +92,6 @@ async fn ctrl_c_does_not_wait_for_the_end_of_a_ban() {
 
     assert_eq!(crawler.wait().await.last().unwrap(), "0 fetched, 0 failed, 1 skipped");
     assert_eq!(requests.load(Ordering::SeqCst), 1);
-}
-
-#[tokio::test]
-async fn a_ban_pauses_a_host_for_an_hour_at_most() {
-    let requests = Arc::new(AtomicUsize::new(0));
-    let url = banning_site(&requests).await;
-    let (log, stderr) = io::pipe().unwrap();
-    let program = env!("CARGO_BIN_EXE_crawler");
-    let mut crawler = Process::spawn(Command::new(program).arg(url).stderr(stderr));
-    wait_until("the ban has begun", async || requests.load(Ordering::SeqCst) > 0).await;
-    crawler.signal("INT");
-    crawler.wait().await;
-
-    let log = io::read_to_string(log).unwrap();
-    assert!(log.contains("a pause of 86400s, and gets 3600s"), "{log}");
 }
 
 #[tokio::test]
