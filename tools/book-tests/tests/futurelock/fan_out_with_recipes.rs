@@ -16,7 +16,7 @@ use tokio::time::{sleep, timeout};
 
 const CAPACITY: usize = 4;
 const SECOND: Duration = Duration::from_secs(1);
-const HOUR: Duration = Duration::from_secs(3600);
+const HOUR: Duration = Duration::from_hours(1);
 
 /// Fetches pages that each make two calls, and that each lead to one more page.
 async fn crawl(capacity: usize, call: impl AsyncFn(usize)) {
@@ -91,7 +91,7 @@ async fn a_rate_limiter_per_key_does_not_hang() {
 async fn a_connection_pool_does_not_hang() {
     let connect = async || Ok::<_, Infallible>(());
     let pool = pool::Pool::new(CAPACITY, connect, async |connection| Some(connection), |_| true);
-    let query = async |_: &mut ()| {
+    let query = async |(): &mut ()| {
         sleep(SECOND).await;
         Ok(())
     };
