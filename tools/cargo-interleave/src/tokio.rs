@@ -25,6 +25,7 @@ pub(crate) const MULTI_THREAD: &str = "INTERLEAVE_MULTI_THREAD";
 const VERSIONS: &str = "1.39 to 1.55";
 
 /// A statement to insert at the start of every function in `file` that has one of these names.
+#[derive(Clone, Copy)]
 struct Hook {
     /// A file that tokio has moved has several paths, which are separated by spaces.
     file: &'static str,
@@ -42,6 +43,9 @@ const fn hook(
 }
 
 const COOP: &str = "task/coop/mod.rs runtime/coop.rs";
+const ATOMIC_WAKER: &str = "sync/task/atomic_waker.rs";
+const JOIN: &str = "runtime/task/join.rs";
+const HARNESS: &str = "runtime/task/harness.rs";
 
 const SCHEDULER: &str = "let _section = ::std::runner::tokio::enter_scheduler();";
 /// Here and below, `into` is needed because the type of a task ID differs between versions of tokio.
@@ -69,7 +73,7 @@ const BUDGET_CHECK: &str = "\
 const YIELD_BEFORE_LOCK: &str = "\
     let budget = { use crate::{runtime::*, task::*}; coop::Budget::left() }; \
     if !self.queued && ::std::runner::yields::should_yield(cx.waker(), budget) \
-    { cx.waker().wake_by_ref(); return Poll::Pending; }";
+    { ::std::runner::futures::woken(&*self, false); cx.waker().wake_by_ref(); return Poll::Pending; }";
 /// The receiver is never read. It is a simulated descriptor, because a real one could be leaked.
 const NO_SIGNAL_PIPE: &str = "\
     let receiver = unsafe { ::std::os::fd::FromRawFd::from_raw_fd(libc::eventfd(0, 0)) }; \
@@ -113,6 +117,59 @@ const HOOKS: &[Hook] = &[
     hook("time/clock.rs", &["pause"], "::std::runner::tokio::before_pause();"),
 ];
 
+const POLLED: &str = "::std::runner::futures::polled(&*self);";
+const DROPPED: &str = "::std::runner::futures::dropped(&*self);";
+const WOKEN: &str = "::std::runner::futures::woken(self, false);";
+/// A waiter is converted from a pointer when it is taken out of its queue.
+const DEQUEUED: &str = "::std::runner::futures::woken(ptr.as_ptr(), false);";
+const GRANTED: &str = "::std::runner::futures::woken(ptr.as_ptr(), true);";
+const NOTIFIED: &str =
+    "::std::runner::futures::woken(self, matches!(notification, Notification::One(_)));";
+/// Adds the function that the next hook needs.
+const RECEIVER_WAKER: &str = "\
+    impl<T, S: Semaphore> Rx<T, S> { \
+        pub(crate) fn waker(&self) -> &AtomicWaker { &self.inner.rx_waker } \
+    }";
+const RECEIVES: &str = "let _started = ::std::runner::futures::started(self.chan.waker());";
+const TICKS: &str = "let _started = ::std::runner::futures::started(&*self.delay);";
+const YIELDS_NOW: &str = "\
+    let memory = 0_u8; \
+    let _started = ::std::runner::futures::started(&memory); \
+    ::std::runner::futures::woken(&memory, false);";
+
+/// These report what happens to tokio's futures, so that a futurelock can be named. They must not
+/// touch an atomic or a lock, which would change the schedules.
+const FUTURE_HOOKS: &[Hook] = &[
+    // Locks, semaphores, `OnceCell`, and sending to a bounded channel.
+    hook("sync/batch_semaphore.rs", &["poll"], POLLED),
+    hook("sync/batch_semaphore.rs", &["from_raw"], GRANTED),
+    hook("sync/batch_semaphore.rs", &["drop"], DROPPED),
+    // `Notify`, and with it `watch` and `Barrier`.
+    hook("sync/notify.rs", &["poll"], POLLED),
+    hook("sync/notify.rs", &["store_release"], NOTIFIED),
+    hook("sync/notify.rs", &["drop"], DROPPED),
+    hook("sync/broadcast.rs", &["poll"], POLLED),
+    hook("sync/broadcast.rs", &["from_raw"], DEQUEUED),
+    hook("sync/broadcast.rs", &["drop"], DROPPED),
+    hook("sync/oneshot.rs", &["poll_recv"], POLLED),
+    hook("sync/oneshot.rs", &["complete"], WOKEN),
+    hook("sync/oneshot.rs", &["close", "drop"], DROPPED),
+    // Timers and the receivers of `mpsc` are woken through an `AtomicWaker`.
+    hook(ATOMIC_WAKER, &["register_by_ref"], "::std::runner::futures::polled_again(self);"),
+    hook(ATOMIC_WAKER, &["take_waker"], WOKEN),
+    hook("sync/mpsc/chan.rs", &["recv"], RECEIVER_WAKER),
+    hook("sync/mpsc/bounded.rs", &["recv", "recv_many"], RECEIVES),
+    hook("sync/mpsc/unbounded.rs", &["recv", "recv_many"], RECEIVES),
+    hook("time/sleep.rs", &["poll"], "::std::runner::futures::timer_polled(&*self);"),
+    hook("time/interval.rs", &["tick"], TICKS),
+    hook("runtime/time/entry.rs", &["cancel"], DROPPED),
+    // Waiting for a task, or for the other tasks.
+    hook(JOIN, &["poll"], "::std::runner::futures::polled(self.raw.header());"),
+    hook(JOIN, &["drop"], "::std::runner::futures::dropped(self.raw.header());"),
+    hook(HARNESS, &["complete"], "::std::runner::futures::woken(self.header(), false);"),
+    hook("task/yield_now.rs", &["yield_now"], YIELDS_NOW),
+];
+
 /// The only hook for a version that the others do not fit. It stops the tests that start a runtime.
 const FALLBACK: &[Hook] = &[hook(
     "runtime/builder.rs",
@@ -123,21 +180,29 @@ const FALLBACK: &[Hook] = &[hook(
 /// Compiles tokio from a mirror in `directory`, with the hooks if they fit and otherwise with a
 /// warning.
 pub(crate) fn compile(rustc: &str, args: &[String], directory: &Path) -> Result<Output> {
-    let problem = match add_hooks(HOOKS, args, directory) {
-        Ok(args) => {
-            let output = Command::new(rustc).args(args).output()?;
-            if output.status.success() {
-                return Ok(output);
-            }
-            first_error(&output.stderr)
+    let compile_with = |hooks: &[Hook]| {
+        let output = Command::new(rustc).args(add_hooks(hooks, args, directory)?).output()?;
+        ensure!(output.status.success(), first_error(&output.stderr));
+        Ok(output)
+    };
+    let version = env::var("CARGO_PKG_VERSION")?;
+
+    let problem = match compile_with(&[HOOKS, FUTURE_HOOKS].concat()) {
+        Ok(output) => return Ok(output),
+        Err(problem) => problem,
+    };
+    // A hint is no reason to give up on a version.
+    let problem = match compile_with(HOOKS) {
+        Ok(output) => {
+            eprintln!("warning: futurelocks are not named on tokio {version}: {problem:#}");
+            return Ok(output);
         }
-        Err(error) => format!("{error:#}"),
+        Err(problem) => problem,
     };
 
-    let version = env::var("CARGO_PKG_VERSION")?;
     eprintln!(
         "warning: tests on tokio {version} cannot be explored, because the checker's hooks do not fit it: \
-         {problem}. They fit tokio {VERSIONS}, so try `cargo update tokio --precise VERSION`."
+         {problem:#}. They fit tokio {VERSIONS}, so try `cargo update tokio --precise VERSION`."
     );
     let args = add_hooks(FALLBACK, args, directory).context("this tokio is not supported")?;
     let output = Command::new(rustc).args(args).output()?;

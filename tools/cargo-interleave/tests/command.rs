@@ -412,6 +412,31 @@ fn a_deadlock_between_tasks_is_found() {
 }
 
 #[test]
+fn a_futurelock_is_named_with_the_place_where_its_task_waits() {
+    let cases = [
+        ("first_in_line", "main", "*total.lock().await += 1;"),
+        ("holds_the_lock", "task 1", "*total += amounts.recv().await.unwrap();"),
+        ("ends_in_a_timeout", "main", "time::sleep(SECOND * 2).await;"),
+    ];
+    for (test, task, stalled) in cases {
+        let run = with_tokio(&format!("hangs::futurelock::{test}"));
+        run.assert(FAILED, &[&format!("This may be a futurelock in {task}.")]);
+
+        let (_, hint) = run.text.split_once("is never polled again:").unwrap();
+        let (future, task) = hint.split_once("Its task waits here instead:").unwrap();
+        assert!(future.contains(stalled) && future.contains("&mut first"), "{hint}");
+        assert!(task.contains("increment(&total)"), "{hint}");
+    }
+}
+
+#[test]
+fn other_failures_are_not_called_a_futurelock() {
+    let run = with_tokio("hangs::other::");
+    run.assert(FAILED, &["0 ok, 3 failed"]);
+    assert!(!run.text.contains("may be a futurelock"), "{}", run.text);
+}
+
+#[test]
 fn a_task_can_be_preempted_just_before_it_ends() {
     with_tokio("--budget 20 assumed_to_have_finished")
         .assert(FAILED, &["failed: task.is_finished()"]);

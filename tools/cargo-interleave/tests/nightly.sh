@@ -41,6 +41,7 @@ expect '^11 ok, 0 failed, in ' cargo interleave test --budget 1
 check_tokio() {
     expect '^7 ok, 0 failed, ' cargo interleave test passes::
     expect '^0 ok, 4 failed, in ' cargo interleave test --budget 20 fails::
+    expect 'This may be a futurelock' cargo interleave test hangs::futurelock::
 }
 
 enter_copy tokio-fixture

@@ -51,6 +51,11 @@ pub(crate) enum Action {
     Polls(Option<u64>),
     /// The tokio task with this ID has finished or was aborted.
     Ends(u64),
+    /// Something happens to the future of tokio's that waits at this address.
+    Future {
+        address: usize,
+        event: FutureEvent,
+    },
     /// The task that is being polled is made to yield at an await.
     Yields,
     /// `select!` chooses the branch that it polls first. Any but the default counts as a preemption.
@@ -64,6 +69,15 @@ pub(crate) enum Action {
     Note(String),
     /// The thread panics. The panic may still be caught.
     Panics(String),
+}
+
+/// What happens to a future. The functions in `runner::futures` explain the variants.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum FutureEvent {
+    Polled { size: usize, is_timer: bool },
+    PolledAgain,
+    Woken { has_turn: bool },
+    Dropped,
 }
 
 /// The state of a thread at a switch point.
@@ -101,12 +115,21 @@ encode!(enum Action {
     Spawns { 0: task },
     Polls { 0: task },
     Ends { 0: task },
+    Future { address: address, event: event },
     Yields,
     Selects { text: description, is_default: is_default_branch },
     Deviation { 0: text },
     Note { 0: text },
     Panics { 0: message }
 });
+encode!(
+    enum FutureEvent {
+        Polled { size: size, is_timer: is_timer },
+        PolledAgain,
+        Woken { has_turn: has_turn },
+        Dropped,
+    }
+);
 encode!(
     enum State {
         Runnable,

@@ -12,6 +12,7 @@
 
 mod crash;
 mod files;
+pub mod futures;
 mod interpose;
 mod net;
 pub mod parking_lot_core;

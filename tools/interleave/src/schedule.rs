@@ -5,6 +5,8 @@
 
 #[cfg(all(feature = "command", target_os = "linux"))]
 pub(crate) mod explanation;
+#[cfg(all(feature = "command", target_os = "linux"))]
+mod futurelock;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

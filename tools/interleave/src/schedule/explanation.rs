@@ -1,11 +1,11 @@
-//! What `cargo interleave` prints for a failure: a trace that fits on two screens, and the calls that
-//! led to each preemption.
+//! What `cargo interleave` prints for a failure: a trace that fits on two screens, the calls that
+//! led to each preemption, and the futures that may be in a futurelock.
 //!
 //! A real test takes thousands of steps. Those that matter are near the places where a thread is
 //! preempted, where it continues, and where the run fails. So the steps are ranked by their distance
 //! from such a place, and the best ones are kept.
 
-use super::{Failure, Schedule};
+use super::{Failure, Schedule, futurelock};
 use crate::record::{Action, Entry, Preemption};
 use crate::source::{Location, Sources};
 use crate::trace::{Event, Step, text};
@@ -21,6 +21,13 @@ const MAX_PREEMPTIONS: usize = 3;
 
 /// The number of callers that are shown for one place.
 const MAX_CALLERS: usize = 8;
+
+/// At most this number of tasks are suspected of a futurelock, with this number of futures each.
+const MAX_SUSPECTS: usize = 2;
+
+const FUTURELOCK_ADVICE: &str = "\
+A future that is not polled keeps its locks and permits, and its place in a queue.
+Keep polling it, drop it before the task waits, or spawn it as a task of its own.";
 
 /// The trace of a failure, in two lengths. They are equal if nothing had to be omitted.
 pub(crate) struct Explanation {
@@ -39,7 +46,7 @@ impl Schedule {
         }
 
         let steps = self.steps();
-        let ending = self.last_line() + &self.call_chains();
+        let ending = self.last_line() + &self.call_chains() + &self.futurelocks();
         let render = |is_kept: &[bool]| {
             text::render(&text::select(&steps, is_kept), Location::to_string, remark) + &ending
         };
@@ -71,13 +78,34 @@ impl Schedule {
                 continue;
             }
             text += &format!("\n\n{} {what} in these calls:", self.name_at(entry));
-            let width = chain.iter().map(|call| call.to_string().len()).max().unwrap_or(0);
-            for (depth, call) in chain.iter().enumerate() {
-                // The outer calls say what the thread was doing, so inner ones are left out.
-                if depth == 0 || depth + MAX_CALLERS >= chain.len() {
-                    text += &format!("\n  {:width$}  {}", call.to_string(), call.code);
+            text += &list_calls(&chain);
+        }
+        text
+    }
+
+    /// Names the futures that were woken and never polled, and says where their tasks wait instead.
+    fn futurelocks(&self) -> String {
+        let suspicions = match &self.failure {
+            Failure::Deadlock { blocked } => futurelock::in_deadlock(&self.log, blocked),
+            Failure::Panic { .. } => futurelock::before_panic(&self.log),
+            Failure::Other => Vec::new(),
+        };
+
+        let mut text = String::new();
+        for suspicion in suspicions.iter().take(MAX_SUSPECTS) {
+            text += &format!("\n\nThis may be a futurelock in {}.", self.name_at(suspicion.entry));
+            text += " A future was woken here, but is never polled again:";
+            for (index, chain) in suspicion.stalled.iter().take(MAX_SUSPECTS).enumerate() {
+                if index > 0 {
+                    text += "\nThe same happened to a future here:";
                 }
+                text += &list_calls(chain);
             }
+            text += "\nIts task waits here instead:";
+            text += &list_calls(&suspicion.waiting);
+        }
+        if !text.is_empty() {
+            text += &format!("\n{FUTURELOCK_ADVICE}");
         }
         text
     }
@@ -94,6 +122,19 @@ impl Schedule {
             None => self.threads[entry.thread].clone(),
         }
     }
+}
+
+/// Lists a line and its callers, each after a line break.
+fn list_calls(chain: &[Location]) -> String {
+    let width = chain.iter().map(|call| call.to_string().len()).max().unwrap_or(0);
+    let mut text = String::new();
+    for (depth, call) in chain.iter().enumerate() {
+        // The outer calls say what the thread was doing, so inner ones are left out.
+        if depth == 0 || depth + MAX_CALLERS >= chain.len() {
+            text += &format!("\n  {:width$}  {}", call.to_string(), call.code);
+        }
+    }
+    text
 }
 
 /// Says at a preemption where the thread has stopped.

@@ -116,6 +116,7 @@ impl Builder {
             Action::Ends(id) => {
                 self.tasks.entry(*id).and_modify(|task| task.has_ended = true);
             }
+            Action::Future { .. } => {}
             Action::Yields => {
                 self.deviate(thread, Event::Yields, &entry.stack);
                 self.threads[thread].is_yielding = true;

@@ -7,6 +7,7 @@
 #![cfg(test)]
 
 mod framing;
+mod hangs;
 mod sockets;
 
 use std::sync::Arc;
