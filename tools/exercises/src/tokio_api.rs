@@ -32,7 +32,7 @@ pub mod task {
     use std::{fmt, io};
 
     use interleave::panic::{catch_unwind, resume_unwind};
-    pub use shuttle::future::yield_now;
+    pub use shuttle::future::{AbortHandle, yield_now};
 
     // The threads of a scenario run on one OS thread, so they share these.
     thread_local! {
@@ -96,6 +96,11 @@ pub mod task {
             self.0.abort();
         }
 
+        /// Returns a handle that can only cancel the task.
+        pub fn abort_handle(&self) -> AbortHandle {
+            self.0.abort_handle()
+        }
+
         /// Returns whether the task has ended.
         pub fn is_finished(&self) -> bool {
             self.0.is_finished()
@@ -132,6 +137,15 @@ pub mod task {
         /// Returns the payload of the task's panic.
         pub fn into_panic(self) -> Box<dyn Any + Send> {
             self.panic.expect("the task was aborted, and has not panicked").into_inner().unwrap()
+        }
+
+        /// Returns the payload of the task's panic.
+        ///
+        /// # Errors
+        ///
+        /// Returns `self` if the task was aborted.
+        pub fn try_into_panic(self) -> Result<Box<dyn Any + Send>, Self> {
+            if self.is_panic() { Ok(self.into_panic()) } else { Err(self) }
         }
     }
 

@@ -1,7 +1,7 @@
 //! Stress tests of the broadcast hub on real threads. Subscribers must see messages in order, must
 //! be told exactly how many they missed, and must learn that the hub is gone.
 //!
-//! Rounds repeat for a tenth of a second. Set `STRESS_SECONDS=180` for a longer run.
+//! Random operations repeat for a tenth of a second. Set `STRESS_SECONDS=180` for a longer run.
 //!
 //! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
@@ -56,7 +56,7 @@ async fn two_threads_that_drop_their_clones_in_step_close_every_hub() {
 /// The threads spin, because a `Barrier` would release them too far apart. That is slow without two
 /// free cores, so after a deadline they no longer wait for each other.
 fn drop_in_step(lists: [Vec<Hub<u64>>; 2]) {
-    let deadline = Instant::now() + Duration::from_millis(100);
+    let deadline = Instant::now() + Duration::from_millis(20);
     let arrivals = AtomicUsize::new(0);
     let runtime = Handle::current();
     let drop_all = |hubs| {

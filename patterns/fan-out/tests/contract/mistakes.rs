@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use crate::sleep_seconds;
 
-const HOUR: Duration = Duration::from_secs(3600);
+const HOUR: Duration = Duration::from_hours(1);
 
 /// A request to a server that allows one connection at a time.
 async fn request(connections: &Semaphore, page: u64) -> u64 {

@@ -109,11 +109,13 @@ fn cargo_can_check_the_starting_files() {
             }
         }
     }
-    // These versions have been downloaded already.
     fs::copy(Path::new(REPOSITORY).join("Cargo.lock"), folder.join("Cargo.lock")).unwrap();
 
     let mut cargo = Command::new(env!("CARGO"));
-    cargo.current_dir(&folder).args(["check", "--offline", "--target-dir"]);
+    if cfg!(feature = "projects") {
+        cargo.arg("--offline"); // The build of this test has downloaded all that is needed.
+    }
+    cargo.current_dir(&folder).args(["check", "--target-dir"]);
     let Outcome { status, text } = Outcome::of(cargo.arg(env!("CARGO_TARGET_TMPDIR")));
     assert_eq!(status, Some(0), "{text}");
     let library = fs::read_to_string(folder.join("lib.rs")).unwrap();
