@@ -1,4 +1,4 @@
-// The game "You are the scheduler". `tools/book-tests/tests/levels` has recorded every state that its programs can reach.
+// The game "You are the scheduler". `tools/testing/book-tests/tests/levels` has recorded every state that its programs can reach.
 
 import { isSolved, markSolved } from './solved.js';
 

@@ -4,7 +4,6 @@
 const MINUTE = 60_000;
 const note = document.getElementById('connection');
 let show = null;
-let address = () => 'events';
 let events = null;
 let next = 0;
 
@@ -51,7 +50,7 @@ function pause(time) {
 
 function connect() {
   pause(2 ** 31 - 1);
-  events = new EventSource(address());
+  events = new EventSource('events');
   events.onmessage = receive;
   events.onerror = () => {
     note.textContent = 'No connection. This page may be out of date.';
@@ -60,12 +59,10 @@ function connect() {
   events.addEventListener('full', () => pause(MINUTE / 2));
 }
 
-// Calls `onParts` with all parts of the page, and later with those that change. `getAddress` returns
-// the URL of the stream, and is called for every connection.
-export function follow(onParts, getAddress = address) {
+// Calls `onParts` with all parts of the page, and later with those that change.
+export function follow(onParts) {
   if (!('live' in document.body.dataset)) return;
   show = onParts;
-  address = getAddress;
   document.addEventListener('visibilitychange', () => (document.hidden ? pause(MINUTE) : connect()));
   connect();
 }

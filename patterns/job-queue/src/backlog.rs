@@ -40,7 +40,7 @@ pub(super) struct Call {
     /// The arguments as JSON, which the statement reads from the table `ROWS`.
     pub(super) row: String,
     /// Calls with the same lane run in order of arrival, even if one of them has to be retried. The
-    /// lane of a push is its ordering key, and that of a custom write is its statement.
+    /// lane of a push is its ordering key, and other calls have none.
     pub(super) lane: Option<String>,
     /// The lease that the call renews or ends. Such a call is urgent, so it may join a full batch.
     pub(super) lease: Option<LeaseId>,

@@ -264,26 +264,6 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
         self.run_alone(sql::DELETE_DEAD_LETTERS).await?.iter().map(dead_letter).collect()
     }
 
-    /// Runs your own statement in the queue's next transaction, where it needs no extra `fsync`.
-    ///
-    /// Concurrent calls with the same statement are combined, in order. The statement reads their
-    /// rows from `ROWS`, in a JSON column named `value`: `INSERT INTO notes SELECT value ->> 'text'
-    /// FROM ROWS`. It should be idempotent, because it is repeated after a connection error.
-    ///
-    /// # Errors
-    ///
-    /// If the row takes more than 16 MB, if the database rejects it, or if the call times out.
-    ///
-    /// # Cancel safety
-    ///
-    /// If the future is dropped, the statement may still run.
-    pub async fn write(&self, statement: &'static str, row: Value) -> Result<()> {
-        let mut call = self.call(statement, &row)?;
-        call.lane = Some(statement.to_owned());
-        self.writer.submit(call).await?;
-        Ok(())
-    }
-
     /// Waits until this queue and its clones have no updates left to write.
     ///
     /// [`Lease::fail`], [`Lease::retry_after`] and dropping a lease update the job in the

@@ -115,8 +115,6 @@ impl Comparisons {
                 "patterns" => self.results_by_pattern(root)?,
                 "patterns' origin" => self.recipes.describe_origin(),
                 "winners" => self.winners(page)?,
-                // sitewatch writes its own section when it is measured.
-                "sitewatch" => fs::read_to_string(root.join("benches/record/sitewatch.md"))?,
                 "mistakes" => mistake::list(root)?,
                 "failovers" => self.recipes.failover_table(),
                 "service" => {

@@ -45,7 +45,7 @@ pub(crate) const SUBPAGES: &[(&str, &str)] = &[
     ("CONTRIBUTING.md", FRONT_PAGE),
     ("CHANGELOG.md", FRONT_PAGE),
     ("docs/ARCHITECTURE.md", "CONTRIBUTING.md"),
-    ("tools/mutator/README.md", "CONTRIBUTING.md"),
+    ("tools/testing/mutator/README.md", "CONTRIBUTING.md"),
 ];
 
 /// A group of pages in the sidebar.

@@ -1,6 +1,6 @@
 //! Builds the pages "Why is this line here?". Each changes a line of a recipe, and shows what breaks.
 //!
-//! The runs were recorded in `docs/why` by `tools/mutator`, so nothing is compiled or run here. A
+//! The runs were recorded in `docs/why` by `tools/testing/mutator`, so nothing is compiled or run here. A
 //! mark is found again by the name of its function and the text of its lines. If those were edited,
 //! the mark is left out, so that a reader who experiments with a recipe can still open the book.
 
@@ -284,7 +284,7 @@ impl Drop for Permit {
             for mark in marks.mark {
                 let code = fs::read_to_string(root.join(&mark.file)).unwrap();
                 let Mark { file, mutant, .. } = &mark;
-                let advice = "tools/mutator/README.md says how to record it again";
+                let advice = "tools/testing/mutator/README.md says how to record it again";
                 assert!(mark.locate(&code).is_some(), "{file}, {mutant} was edited; {advice}");
             }
         }

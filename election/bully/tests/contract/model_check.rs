@@ -1,4 +1,4 @@
-//! Tries every order of events in a small cluster. The model is in `tools/election-tests`.
+//! Tries every order of events in a small cluster. The model is in `tools/testing/election-tests`.
 
 use election_tests::model_check::{Bounds, check};
 

@@ -1,6 +1,6 @@
 //! Runs the Bully algorithm on a simulated network with injected faults.
 //!
-//! The simulation is in `tools/election-tests`, with the scenarios that Bully and Ring share. The
+//! The simulation is in `tools/testing/election-tests`, with the scenarios that Bully and Ring share. The
 //! tests after those scenarios belong to this recipe.
 
 use std::time::Duration;

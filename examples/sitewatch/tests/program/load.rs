@@ -1,6 +1,4 @@
 //! Collects a metric from 1,000 servers every 10 seconds, and measures what that costs.
-//!
-//! A release build writes its figures to `benches/record/sitewatch.md`.
 
 use std::fs;
 use std::sync::Arc;
@@ -60,10 +58,6 @@ async fn a_thousand_servers_are_polled_every_ten_seconds() {
     println!("{report}COUNT sitewatch: {stored} of {served} values stored");
     assert_eq!(alone.missed + watched.missed, 0);
     assert_eq!(stored, served);
-    if !cfg!(debug_assertions) {
-        let record = concat!(env!("CARGO_MANIFEST_DIR"), "/../../benches/record/sitewatch.md");
-        fs::write(record, report).unwrap();
-    }
 }
 
 /// Restarts the program, and counts the values that it had stored before.
@@ -178,7 +172,7 @@ fn report(alone: &Figures, watched: &Figures, bytes_per_viewer: u64) -> String {
     let build = if cfg!(debug_assertions) { "debug" } else { "release" };
     let seconds = PHASE.as_secs();
     let mut text = format!(
-        "## sitewatch\n\n{date}, {cores} cores, {build} build; the servers and the viewers are on \
+        "{date}, {cores} cores, {build} build; the servers and the viewers are on \
          the same machine.\n\n| {SERVERS} servers, polled every 10 s for {seconds} s | no viewers \
          | {VIEWERS} viewers |\n|---|---|---|\n"
     );

@@ -1,4 +1,4 @@
-//! Tests of the in-memory variant. The database variant is tested in `tools/server-tests`.
+//! Tests of the in-memory variant. The database variant is tested in `tools/testing/server-tests`.
 
 mod cancellation;
 mod guarantees;

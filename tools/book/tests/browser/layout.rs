@@ -76,7 +76,7 @@ pub(crate) async fn check_main_pages(reader: &Reader<'_>) -> anyhow::Result<()> 
         "docs/channel-or-lock.html",
         "docs/scheduler.html",
         "docs/lab.html",
-        "examples/logs/README.html",
+        "examples/photos/README.html",
     ];
     let sidebar = pages_in_sidebar(reader).await?;
     for page in pages {

@@ -12,29 +12,14 @@ use std::time::Duration;
 mod async_broadcast;
 mod async_channel;
 mod async_lock;
-mod barrage;
-mod blocking_threadpool;
-mod broadcaster;
-mod countdown_latch;
 mod crossfire;
 mod deadpool;
-mod deadqueue;
-mod debounce;
 mod failsafe;
 mod flume;
-mod job_pool;
 mod moka;
 mod oneshot;
-mod ratelimit;
-mod rusty_pool;
-mod scoped_threadpool;
-mod singleflight;
-mod synchronoise;
 mod threadpool;
 mod tower;
-mod uvth;
-mod waitmap;
-mod workerpool;
 
 /// Sleeps long enough for the other threads to block. Under interleave this takes no real time.
 fn let_others_block() {

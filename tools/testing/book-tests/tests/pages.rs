@@ -1,0 +1,162 @@
+//! Checks that the Markdown pages agree with the recipes and examples that exist.
+//!
+//! Every folder in `patterns`, `consensus` and `election` is a recipe, and its README is its page.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
+const GROUPS: [&str; 3] = ["patterns", "consensus", "election"];
+
+fn read(file: impl AsRef<Path>) -> String {
+    fs::read_to_string(Path::new(ROOT).join(file)).unwrap()
+}
+
+/// Returns the entries of some folders. All paths are relative to the repository's root.
+fn entries(folders: &[&str]) -> Vec<PathBuf> {
+    let mut paths = Vec::new();
+    for folder in folders {
+        for entry in fs::read_dir(Path::new(ROOT).join(folder)).unwrap() {
+            // The paths are searched for in links, so they need a slash on Windows too.
+            let name = entry.unwrap().file_name();
+            paths.push(PathBuf::from(format!("{folder}/{}", name.display())));
+        }
+    }
+    paths
+}
+
+fn is_file(path: &Path) -> bool {
+    Path::new(ROOT).join(path).is_file()
+}
+
+#[test]
+fn every_recipe_is_in_every_list_of_recipes() {
+    let lists = ["README.md", "docs/choose.md", "docs/skill/concurrency-cookbook/SKILL.md"];
+    for recipe in entries(&GROUPS) {
+        let page = format!("{}/README.md", recipe.display());
+        for list in lists {
+            assert!(read(list).contains(&page), "{list} does not link to {page}");
+        }
+    }
+}
+
+#[test]
+fn every_recipe_shows_a_picture() {
+    // These need a real database or disk, so they cannot run on a paused clock.
+    let exceptions = ["lease", "wal"];
+    for recipe in entries(&GROUPS) {
+        let is_exception = exceptions.iter().any(|name| recipe.ends_with(name));
+        let has_picture = read(recipe.join("README.md")).contains("/pictures/");
+        assert!(has_picture || is_exception, "{} has no picture", recipe.display());
+    }
+}
+
+/// Only the recipes and the workspace's dependencies count as crates, and features are not checked.
+#[test]
+fn every_recipe_page_adds_the_crates_that_its_examples_use() {
+    let recipes = entries(&GROUPS);
+    let manifest = read("Cargo.toml");
+    let (_, dependencies) = manifest.split_once("[workspace.dependencies]").unwrap();
+    let (dependencies, _) = dependencies.split_once("\n[").unwrap();
+    let mut crates: Vec<_> = recipes.iter().map(|recipe| name_of(recipe)).collect();
+    crates.extend(dependencies.lines().filter_map(|line| line.split([' ', '.']).next()));
+
+    for recipe in &recipes {
+        let name = name_of(recipe);
+        let page = read(recipe.join("README.md"));
+        let (introduction, _) = page.split_once("```rust").unwrap();
+        let first = format!("cargo add {name} --path ../concurrency-cookbook/{}", recipe.display());
+        assert!(introduction.contains(&first), "`{first}` must come before the first example");
+
+        let commands = introduction.lines().filter(|line| line.starts_with("cargo add "));
+        let added: Vec<_> = commands.flat_map(str::split_whitespace).collect();
+        for root in path_roots(&rust_code(&page)) {
+            let used = root.replace('_', "-");
+            let is_crate = crates.iter().any(|name| *name == used || *name == root);
+            let is_added = added.contains(&used.as_str()) || added.contains(&root);
+            assert!(is_added || !is_crate, "the page of {name} uses {used} but does not add it");
+        }
+    }
+}
+
+/// rustdoc and the book hide a line that starts with `# `, but GitHub shows it, and it breaks a paste.
+#[test]
+fn no_recipe_page_has_hidden_lines() {
+    for recipe in entries(&GROUPS) {
+        for line in rust_code(&read(recipe.join("README.md"))).lines().map(str::trim) {
+            let is_hidden = line == "#" || line.starts_with("# ");
+            assert!(!is_hidden, "the page of {} hides a line: {line}", recipe.display());
+        }
+    }
+}
+
+/// About 46 columns fit on a phone. A hidden line would be missing from a copy of the program.
+#[test]
+fn the_code_in_the_basics_fits_a_phone_and_has_no_hidden_lines() {
+    for page in env!("BASICS").split(' ') {
+        let text = read(format!("docs/{page}.md"));
+        for line in text.split("```").skip(1).step_by(2).flat_map(str::lines) {
+            assert!(line.len() <= 46, "a line in {page}.md is too long: {line}");
+            assert!(!line.trim_start().starts_with("# "), "{page}.md hides a line: {line}");
+        }
+    }
+}
+
+fn name_of(recipe: &Path) -> &str {
+    recipe.file_name().unwrap().to_str().unwrap()
+}
+
+fn rust_code(page: &str) -> String {
+    page.split("```").filter(|block| block.starts_with("rust")).collect()
+}
+
+/// Returns the first name of each path, except for modules that the code imports, such as `oneshot`.
+fn path_roots(code: &str) -> impl Iterator<Item = &str> {
+    let words = |text| str::split(text, |c: char| !c.is_alphanumeric() && c != '_' && c != ':');
+    let imports = code.lines().filter(|line| line.starts_with("use "));
+    let names = imports.flat_map(words).filter_map(|path| path.rsplit("::").next());
+    let imported: Vec<_> = names.collect();
+    let roots = words(code).filter_map(|path| Some(path.split_once("::")?.0));
+    roots.filter(move |root| !root.is_empty() && !imported.contains(root))
+}
+
+/// For each `cargo run -p PACKAGE --example NAME` on a page, the example must exist, and the command
+/// must enable features if the example requires any. Nothing is run.
+#[test]
+fn every_command_that_runs_an_example_works_as_written() {
+    let mut packages = entries(&GROUPS);
+    packages.extend(entries(&["examples", "tools"]));
+    let mut pages = entries(&["docs"]);
+    pages.extend(packages.iter().map(|package| package.join("README.md")));
+    pages.retain(|page| is_file(page) && page.extension().is_some_and(|end| end == "md"));
+
+    let mut checked = 0;
+    for page in pages {
+        for rest in read(&page).split("cargo run ").skip(1) {
+            let command = rest.split(['`', '\n']).next().unwrap();
+            let Some(name) = option_value(command, "-p ") else { continue };
+            let Some(example) = option_value(command, "--example ") else { continue };
+            let context = format!("`cargo run {command}` in {}", page.display());
+
+            // The package in the folder `interleave` is called `interleave-checker`.
+            let folder = name.trim_end_matches("-checker");
+            let package = packages.iter().find(|package| package.ends_with(folder));
+            let package = package.unwrap_or_else(|| panic!("no such package: {context}"));
+            let source = package.join(format!("examples/{example}.rs"));
+            assert!(is_file(&source), "no such example: {context}");
+
+            let requirement = format!("name = \"{example}\"\nrequired-features");
+            let needs_features = read(package.join("Cargo.toml")).contains(&requirement);
+            let has_features = command.contains("-F ") || command.contains("features");
+            assert!(has_features || !needs_features, "a feature is missing: {context}");
+            checked += 1;
+        }
+    }
+    assert!(checked > 50, "only {checked} commands were found");
+}
+
+/// Returns the word that follows `option` in a command.
+fn option_value<'a>(command: &'a str, option: &str) -> Option<&'a str> {
+    let (_, rest) = command.split_once(option)?;
+    rest.split(' ').next()
+}

@@ -1,0 +1,139 @@
+//! Tests how the job queue shares its database with other programs, and what it does with unusual
+//! data.
+//!
+//! `for_each_backend` runs a test on a new SQLite file and on a new PostgreSQL schema. The queue is
+//! stored in the table `test_jobs`.
+
+use std::fs;
+
+use job_queue::database::Priority::{High, Low};
+use job_queue::database::{JobQueue, Options, Policy};
+use serde_json::{Value, json};
+use test_support::sql::{execute, for_each_backend, on_postgres};
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+use super::{POLICY, SECOND, finish_next, is_empty, open, query_number};
+
+#[tokio::test]
+async fn a_job_can_be_added_with_plain_sql() {
+    for_each_backend("plain_sql", async |url| {
+        let queue = open(&url, POLICY).await;
+        execute(&url, "INSERT INTO test_jobs (body) VALUES ('7')").await;
+        assert_eq!(finish_next(&queue).await, 7);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_body_may_contain_any_character() {
+    for_each_backend("any_character", async |url| {
+        let queue = JobQueue::<String>::open(&url, "test", POLICY).await.unwrap();
+        let body = "\0 \\u0000 ' \" \u{1F600}";
+        queue.push(High, body.to_owned()).await.unwrap();
+
+        let job = timeout(30 * SECOND, queue.next()).await.unwrap().unwrap();
+        assert_eq!(*job, body);
+    })
+    .await;
+}
+
+/// Two processes of an old version only know jobs that are numbers. They skip a job that is a
+/// string without using up its only attempt, and the new version runs it.
+#[tokio::test]
+async fn a_job_that_cannot_be_decoded_is_left_for_a_newer_version() {
+    for_each_backend("cannot_be_decoded", async |url| {
+        let policy = Policy { max_attempts: 1, ..POLICY };
+        let new_version = JobQueue::<Value>::open(&url, "test", policy).await.unwrap();
+        let old_versions = [open(&url, policy).await, open(&url, policy).await];
+        new_version.push(High, json!("not a number")).await.unwrap();
+
+        for old_version in &old_versions {
+            new_version.push(Low, json!(7)).await.unwrap();
+            assert_eq!(finish_next(old_version).await, 7);
+        }
+        assert!(is_empty(&old_versions[0]).await);
+        assert_eq!(new_version.stats().await.unwrap().undecodable, 1);
+
+        // The fencing token grows by one with every lease.
+        let leases = query_number(&url, "SELECT token FROM test_jobs WHERE id = 1").await;
+        assert_eq!(leases, 2, "each process should try the job only once");
+
+        let job = timeout(30 * SECOND, new_version.next()).await.unwrap().unwrap();
+        assert_eq!(*job, "not a number");
+        assert_eq!(job.attempt(), 1);
+        assert!(job.last_error().unwrap().contains("expected u32"));
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_key_that_cannot_be_stored_is_rejected() {
+    for_each_backend("a_key_that_cannot_be_stored", async |url| {
+        let queue = open(&url, POLICY).await;
+        for key in ["a\0b".to_owned(), "x".repeat(2_000)] {
+            let options = Options { idempotency_key: Some(key), ..High.into() };
+            let result = queue.push(options, 1).await;
+            assert!(result.is_err());
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn opening_a_file_that_is_not_a_database_fails() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, "not a database ".repeat(99)).unwrap();
+    let url = format!("sqlite:{}", file.path().display());
+
+    let result = timeout(9 * SECOND, JobQueue::<u32>::open(&url, "test", POLICY)).await;
+    assert!(result.expect("`open` should not keep retrying").is_err());
+}
+
+#[tokio::test]
+async fn several_processes_can_open_a_new_database_at_once() {
+    for _ in 0..5 {
+        for_each_backend("open_at_once", async |url| {
+            let mut tasks = JoinSet::new();
+            for _ in 0..8 {
+                let url = url.clone();
+                tasks.spawn(async move { open(&url, POLICY).await });
+            }
+            let queues = tasks.join_all().await;
+
+            queues[0].push(High, 7).await.unwrap();
+            assert_eq!(finish_next(&queues[7]).await, 7);
+        })
+        .await;
+    }
+}
+
+/// The table has 10,000 rows that are not due, and no index scan may read more than a few of them.
+/// Only PostgreSQL counts how many index entries a query has read.
+#[tokio::test]
+async fn polling_does_not_read_jobs_that_are_not_due() {
+    const ADD_JOBS_FOR_THE_FAR_FUTURE: &str = "
+        INSERT INTO test_jobs (body, state, due_at)
+        SELECT 7, state, 4e12
+        FROM generate_series(1, 5000), (VALUES ('delayed'), ('done')) AS states (state)";
+    const SCANS: &str = "
+        SELECT CAST(min(idx_scan) AS BIGINT) FROM pg_stat_user_indexes
+        WHERE schemaname = current_schema() AND indexrelname ~ '_(delayed|done)$'";
+    const ENTRIES_PER_SCAN: &str = "
+        SELECT CAST(max(idx_tup_read / idx_scan) AS BIGINT) FROM pg_stat_user_indexes
+        WHERE schemaname = current_schema() AND indexrelname ~ '_(delayed|done)$'";
+
+    on_postgres("polling", async |url| {
+        let queue = open(&url, POLICY).await;
+        execute(&url, ADD_JOBS_FOR_THE_FAR_FUTURE).await;
+
+        let poll_a_few_times = async {
+            while query_number(&url, SCANS).await < 3 {
+                assert!(is_empty(&queue).await);
+            }
+        };
+        timeout(30 * SECOND, poll_a_few_times).await.expect("the indexes should be used");
+        assert!(query_number(&url, ENTRIES_PER_SCAN).await < 100);
+    })
+    .await;
+}
