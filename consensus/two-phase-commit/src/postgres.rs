@@ -12,9 +12,11 @@ use std::{fmt, mem};
 use ::postgres::config::SslMode;
 use ::postgres::error::SqlState;
 use ::postgres::{Client, Config, Error, NoTls, Transaction};
-use native_tls::TlsConnector;
 use parking_lot::Mutex;
-use postgres_native_tls::MakeTlsConnector;
+use rustls::ClientConfig;
+use rustls::crypto::aws_lc_rs;
+use rustls_platform_verifier::BuilderVerifierExt as _;
+use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::error::{BoxError, PrepareError};
 use super::participant::{Operation, Participant};
@@ -120,7 +122,7 @@ impl Postgres {
         }
 
         let client = match self.config.get_ssl_mode() {
-            SslMode::Require => self.config.connect(MakeTlsConnector::new(TlsConnector::new()?)),
+            SslMode::Require => self.config.connect(tls()?),
             _ => self.config.connect(NoTls),
         };
         let mut client = client.map_err(describe)?;
@@ -217,4 +219,14 @@ impl From<Error> for PrepareError {
 #[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
 fn describe(error: Error) -> String {
     error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"))
+}
+
+/// Returns a TLS connector that accepts the certificates that the system trusts.
+fn tls() -> Result<MakeRustlsConnect, rustls::Error> {
+    // Left to choose, rustls would panic in a program that also links its other provider, ring.
+    let config = ClientConfig::builder_with_provider(aws_lc_rs::default_provider().into())
+        .with_safe_default_protocol_versions()?
+        .with_platform_verifier()?
+        .with_no_client_auth();
+    Ok(MakeRustlsConnect::new(config))
 }

@@ -16,7 +16,7 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use parking_lot::Mutex;
 use redis::aio::{self, ConnectionManager, ConnectionManagerConfig};
-use redis::{Client, ErrorKind, RedisError, Script};
+use redis::{Client, ConnectionAddr, ErrorKind, RedisError, Script};
 use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::json;
@@ -114,7 +114,7 @@ impl<T: Serialize + DeserializeOwned + Send + Sync + 'static> PubSub<T> {
         let local = lock::PubSub::new(capacity);
         let totals = Arc::new(Totals::default());
 
-        let client = Client::open(url)?;
+        let client = new_client(url)?;
         let mut connection = client.get_connection_manager_with_config(config()).await?;
         let mut subscription = subscribe(&client, name).await?;
 
@@ -372,4 +372,15 @@ fn config() -> ConnectionManagerConfig {
         .set_number_of_retries(0)
         .set_connection_timeout(Some(TIMEOUT))
         .set_response_timeout(Some(TIMEOUT))
+}
+
+/// Parses the URL, without connecting.
+fn new_client(url: &str) -> Result<Client, RedisError> {
+    let client = Client::open(url)?;
+    if let ConnectionAddr::TcpTls { .. } = client.get_connection_info().addr() {
+        // Left to choose, rustls would panic in a program that also links its other provider, ring.
+        // This has no effect if the program has already installed one.
+        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
+    }
+    Ok(client)
 }

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use redis::aio::{ConnectionManager, ConnectionManagerConfig};
-use redis::{Client, RedisError, Script};
+use redis::{Client, ConnectionAddr, RedisError, Script};
 use tokio::time::{Instant, sleep};
 
 pub use super::rate::Rate;
@@ -337,7 +337,7 @@ struct Timeout {
 
 impl Server {
     async fn connect(url: &str) -> Result<Self, RedisError> {
-        let client = Client::open(url)?;
+        let client = new_client(url)?;
         let connection = client.get_connection_manager_with_config(connection_config()).await?;
         Ok(Self {
             client,
@@ -384,4 +384,15 @@ fn connection_config() -> ConnectionManagerConfig {
 
 fn micros(time: Duration) -> f64 {
     time.as_secs_f64() * 1e6
+}
+
+/// Parses the URL, without connecting.
+fn new_client(url: &str) -> Result<Client, RedisError> {
+    let client = Client::open(url)?;
+    if let ConnectionAddr::TcpTls { .. } = client.get_connection_info().addr() {
+        // Left to choose, rustls would panic in a program that also links its other provider, ring.
+        // This has no effect if the program has already installed one.
+        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
+    }
+    Ok(client)
 }

@@ -116,6 +116,8 @@ impl NewCrate {
             let arguments = dependency.split(' ').map(|word| word.replace(CLONE, ROOT));
             assert_succeeds(program.cargo("add").args(arguments));
         }
+        // Another of the reader's dependencies may do this, and rustls then has no default provider.
+        assert_succeeds(program.cargo("add").args(["rustls", "--features", "ring"]));
         program.write_source("main.rs", main);
         program
     }
