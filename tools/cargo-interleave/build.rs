@@ -39,12 +39,17 @@ fn embed(folder: &Path, prefix: &Path) -> io::Result<String> {
     Ok(entries)
 }
 
+/// Lists the source files, and not what an editor or a file manager has left next to them.
 fn list_files(directory: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
     for entry in fs::read_dir(directory)? {
         let path = entry?.path();
+        let is_hidden =
+            path.file_name().is_some_and(|name| name.to_string_lossy().starts_with('.'));
+        let is_source =
+            path.extension().is_some_and(|end| end == "rs" || end == "toml" || end == "lock");
         if path.is_dir() {
             list_files(&path, files)?;
-        } else {
+        } else if is_source && !is_hidden {
             files.push(path);
         }
     }

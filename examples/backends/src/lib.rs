@@ -13,8 +13,3 @@ pub mod etcd {
 pub mod shop {
     tonic::include_proto!("shop");
 }
-
-/// Runs the code in the chapter as doctests.
-#[cfg(doctest)]
-#[doc = include_str!("../../../docs/backends.md")]
-struct Chapter;

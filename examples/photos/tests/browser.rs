@@ -6,7 +6,7 @@ use std::process::Command;
 use jpeg_encoder::{ColorType, Encoder};
 use test_support::Process;
 use test_support::browser::Locator::{Css, XPath};
-use test_support::browser::{check_page, wait_for_element, wait_for_heading};
+use test_support::browser::{check_page, has_browser, wait_for_element, wait_for_heading};
 
 const TOKEN: &str = "hunter2-hunter2-hunter2";
 const DECODED_WIDTH: &str = "
@@ -15,6 +15,9 @@ const DECODED_WIDTH: &str = "
 
 #[tokio::test]
 async fn the_page_uploads_pictures_and_shows_what_becomes_of_them() {
+    if !has_browser("photos") {
+        return;
+    }
     let folder = tempfile::tempdir().unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_photos"));
     command.args(["serve", "store", "--listen", "127.0.0.1:0"]).current_dir(&folder);

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 use axum::Router;
 use axum::http::StatusCode;
-use test_support::browser::{Locator, check_page, wait_for_element, wait_for_heading};
+use test_support::browser::{Locator, check_page, has_browser, wait_for_element, wait_for_heading};
 use test_support::{Process, wait_until};
 use tokio::net::TcpListener;
 
@@ -56,6 +56,9 @@ async fn start_nginx(folder: &Path, upstream_port: &str) -> (Process, u16) {
 
 #[tokio::test]
 async fn a_visitor_behind_nginx_sees_a_site_go_down_and_come_back() {
+    if !has_browser("sitewatch") {
+        return;
+    }
     let is_up = Arc::new(AtomicBool::new(true));
     let site = start_site(Arc::clone(&is_up)).await;
     let other = start_site(Arc::new(AtomicBool::new(true))).await;

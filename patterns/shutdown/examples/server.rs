@@ -73,7 +73,7 @@ async fn track(
 
 /// Takes a second to respond. The process receives SIGTERM in the meantime.
 async fn slow(State(hub): State<Hub<&'static str>>) -> &'static str {
-    let kill = Command::new("kill").args(["-TERM", &process::id().to_string()]).status();
+    let kill = Command::new("sh").args(["-c", &format!("kill -TERM {}", process::id())]).status();
     assert!(kill.is_ok_and(|status| status.success()), "this example needs Unix");
 
     #[expect(clippy::disallowed_methods, reason = "the sleep simulates slow work")]

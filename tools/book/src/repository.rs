@@ -54,11 +54,17 @@ pub(crate) fn markdown_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
         let path = entry?.path();
         if path.is_dir() && !path.ends_with("target") && !path.ends_with(".git") {
             all.extend(markdown_files(&path)?);
-        } else if path.extension().is_some_and(|extension| extension == "md") {
+        } else if is_source(&path, "md") {
             all.push(path);
         }
     }
     Ok(all)
+}
+
+/// Returns whether a file has this extension and is not hidden, as an editor's lock file is.
+pub(crate) fn is_source(file: &Path, extension: &str) -> bool {
+    let is_hidden = file.file_name().is_some_and(|name| name.to_string_lossy().starts_with('.'));
+    !is_hidden && file.extension() == Some(extension.as_ref())
 }
 
 /// Writes a path as in a URL, without the backslashes of Windows.

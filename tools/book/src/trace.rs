@@ -50,7 +50,7 @@ pub(crate) struct File {
 pub(crate) fn source_files(root: &Path, package: &str, first: &str) -> anyhow::Result<Vec<File>> {
     let mut files = Vec::new();
     for file in repository::files(&root.join(package))? {
-        if file.extension().is_some_and(|extension| extension == "rs") {
+        if repository::is_source(&file, "rs") {
             let path = repository::with_slashes(file.strip_prefix(root)?);
             files.push(File { path, text: fs::read_to_string(file)? });
         }

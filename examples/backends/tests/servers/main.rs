@@ -1,4 +1,5 @@
-//! Runs examples against real servers, which `.ci/nightly` installs.
+//! Runs examples against real servers, which the scripts in `.ci` install.
 
 mod consul;
+mod etcd;
 mod opensearch;

@@ -5,3 +5,11 @@ mod harness;
 #[cfg(feature = "kafka")]
 mod kafka;
 mod rabbit;
+
+/// Makes the test report say that the module `kafka` was left out.
+#[cfg(not(feature = "kafka"))]
+#[test]
+#[ignore = "compiles a large C library, so `.ci/nightly kafka` runs it"]
+fn kafka() {
+    test_support::report_skip("consumer on Kafka: the feature `kafka` is off");
+}

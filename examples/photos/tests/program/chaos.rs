@@ -32,13 +32,14 @@ pub(crate) struct Chaos {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "simulating a full disk needs Linux")]
 async fn no_acknowledged_picture_is_lost_despite_kills_and_a_full_disk() {
     let mut chaos = Chaos::start(Program::start("--threads 1"));
     while chaos.has_time_left() {
         chaos.begin_round().await;
         // The faults are chosen independently, so that they also happen together.
         if fastrand::u8(..4) == 0 {
-            chaos.program.limit_file_size("0");
+            chaos.program.process().limit_file_size(Some(0));
         }
         if fastrand::u8(..4) == 0 {
             chaos.worker.pause();
@@ -47,7 +48,7 @@ async fn no_acknowledged_picture_is_lost_despite_kills_and_a_full_disk() {
         chaos.kill_some();
         sleep(Duration::from_millis(fastrand::u64(..300))).await;
         chaos.worker.resume();
-        chaos.program.limit_file_size("unlimited");
+        chaos.program.process().limit_file_size(None);
         chaos.end_round().await;
     }
     chaos.finish().await;

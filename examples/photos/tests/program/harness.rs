@@ -70,14 +70,6 @@ impl Program {
         self.spawn(&format!("work --threads 1 {}", self.url("")))
     }
 
-    /// Makes writes beyond this offset in a file fail, as if the disk were full.
-    pub(crate) fn limit_file_size(&mut self, bytes: &str) {
-        let pid = self.process().id().to_string();
-        let mut prlimit = Command::new("prlimit");
-        prlimit.args(["--pid", &pid, &format!("--fsize={bytes}:")]);
-        assert!(prlimit.status().unwrap().success());
-    }
-
     pub(crate) fn store(&self) -> PathBuf {
         self.folder.path().join("store")
     }

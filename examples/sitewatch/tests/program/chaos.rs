@@ -18,6 +18,7 @@ const NAME_LENGTH: usize = 2_000;
 const ROUNDS_PER_CALM: usize = 8;
 
 #[tokio::test(flavor = "multi_thread")]
+#[cfg_attr(not(target_os = "linux"), ignore = "simulating a full disk needs Linux")]
 async fn nothing_that_was_shown_is_lost_and_the_webhook_learns_the_truth() {
     let webhook = Server::start(Mode::Up);
     let sites: Vec<Server> = (0..SITES).map(|_| Server::start(Mode::Up)).collect();

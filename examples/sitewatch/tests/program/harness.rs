@@ -48,9 +48,7 @@ impl Program {
 
     /// Makes all further writes to files fail, and waits until the program has stopped for that.
     pub(crate) async fn break_disk(&mut self) {
-        let id = self.process.id().to_string();
-        let status = Command::new("prlimit").args(["--pid", &id, "--fsize=0"]).status().unwrap();
-        assert!(status.success());
+        self.process.limit_file_size(Some(0));
         let log = self.process.wait().await.join("\n");
         assert!(log.contains("cannot write the history"), "{log}");
         assert_eq!(self.process.exit_status().code(), Some(1));

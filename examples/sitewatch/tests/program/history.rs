@@ -12,6 +12,7 @@ use crate::servers::{FAST, Mode, Server, site};
 const LOG_FOLDER: &str = "sitewatch-data/checks";
 
 #[tokio::test(flavor = "multi_thread")]
+#[cfg_attr(not(target_os = "linux"), ignore = "simulating a full disk needs Linux")]
 async fn a_result_that_cannot_be_stored_is_never_shown() {
     let shop = Server::start(Mode::Up);
     let mut program = Program::start(&[FAST, &shop.as_site("Shop")].concat());

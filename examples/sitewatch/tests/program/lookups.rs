@@ -21,6 +21,7 @@ fn lookups(program: &Program) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[cfg_attr(not(target_os = "linux"), ignore = "making a lookup hang needs Linux")]
 async fn checks_that_time_out_leave_only_one_lookup_behind() {
     let config = format!("every = 0.1\ntimeout = 0.1\n{}", site("a", "http://stuck.test"));
     let program = start_with_stuck_lookups(&config).await;
@@ -29,6 +30,7 @@ async fn checks_that_time_out_leave_only_one_lookup_behind() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[cfg_attr(not(target_os = "linux"), ignore = "making a lookup hang needs Linux")]
 async fn a_stuck_lookup_does_not_delay_the_exit() {
     // The webhook's lookup runs in tokio's blocking pool, which a runtime waits for when dropped.
     let config = format!("webhook = 'http://stuck.test'\n{}", site("a", "http://127.0.0.1:1"));

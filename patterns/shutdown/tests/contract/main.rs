@@ -6,7 +6,6 @@ mod cancellation;
 mod guarantees;
 mod signals;
 mod stress;
-#[cfg(feature = "tokio-util")]
 mod token;
 #[path = "mistakes.rs"]
 mod wrong_on_purpose;

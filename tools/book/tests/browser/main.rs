@@ -13,10 +13,13 @@ mod traces;
 
 use reader::Reader;
 use server::Server;
-use test_support::browser::at_both_widths;
+use test_support::browser::{at_both_widths, has_browser};
 
 /// Serves the book, and calls `test` once for each width.
 async fn with_reader(test: impl AsyncFn(&Reader<'_>) -> anyhow::Result<()>) {
+    if !has_browser("the book") {
+        return;
+    }
     let server = Server::shared();
     let book = format!("http://{}", server.address);
     at_both_widths(900, async |client, width| {

@@ -201,6 +201,7 @@ pub(crate) fn load_all() -> io::Result<Vec<Exercise>> {
         let entry = entry?;
         if let Some((number, name)) = entry.file_name().to_string_lossy().split_once('-')
             && let Ok(number) = number.parse()
+            && entry.path().is_dir()
         {
             exercises.push(Exercise::load(entry.path(), number, name)?);
         }

@@ -97,7 +97,10 @@ impl Project {
     }
 
     fn load_all() -> io::Result<Vec<Self>> {
-        file_names(&repository().join(PROJECTS))?.iter().map(|name| Self::load(name)).collect()
+        let folder = repository().join(PROJECTS);
+        let mut names = file_names(&folder)?;
+        names.retain(|name| folder.join(name).is_dir());
+        names.iter().map(|name| Self::load(name)).collect()
     }
 
     /// Adds the project to the crate in `my-projects`, which git ignores, and returns the path of

@@ -20,7 +20,7 @@ const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/exercises");
 fn folders() -> Vec<String> {
     let entries = fs::read_dir(ROOT).unwrap().map(|entry| entry.unwrap().file_name());
     let mut names: Vec<_> = entries.map(|name| name.into_string().unwrap()).collect();
-    names.retain(|name| name.starts_with(char::is_numeric));
+    names.retain(|name| name.starts_with(char::is_numeric) && Path::new(ROOT).join(name).is_dir());
     names.sort();
     names
 }

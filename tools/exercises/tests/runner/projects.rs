@@ -21,7 +21,8 @@ fn entries(folder: &Path) -> Vec<PathBuf> {
 }
 
 fn projects() -> Vec<PathBuf> {
-    entries(&Path::new(REPOSITORY).join("docs/projects"))
+    let entries = entries(&Path::new(REPOSITORY).join("docs/projects"));
+    entries.into_iter().filter(|entry| entry.is_dir()).collect()
 }
 
 /// Returns the recipe's file that the reader replaces in a project.
@@ -112,9 +113,7 @@ fn cargo_can_check_the_starting_files() {
     fs::copy(Path::new(REPOSITORY).join("Cargo.lock"), folder.join("Cargo.lock")).unwrap();
 
     let mut cargo = Command::new(env!("CARGO"));
-    if cfg!(feature = "projects") {
-        cargo.arg("--offline"); // The build of this test has downloaded all that is needed.
-    }
+    cargo.arg("--offline"); // The build of this test has downloaded all that is needed.
     cargo.current_dir(&folder).args(["check", "--target-dir"]);
     let Outcome { status, text } = Outcome::of(cargo.arg(env!("CARGO_TARGET_TMPDIR")));
     assert_eq!(status, Some(0), "{text}");

@@ -12,17 +12,23 @@ fn read(file: impl AsRef<Path>) -> String {
     fs::read_to_string(Path::new(ROOT).join(file)).unwrap()
 }
 
-/// Returns the entries of some folders. All paths are relative to the repository's root.
+/// Returns the visible entries of some folders. All paths are relative to the repository's root.
 fn entries(folders: &[&str]) -> Vec<PathBuf> {
     let mut paths = Vec::new();
     for folder in folders {
         for entry in fs::read_dir(Path::new(ROOT).join(folder)).unwrap() {
             // The paths are searched for in links, so they need a slash on Windows too.
             let name = entry.unwrap().file_name();
-            paths.push(PathBuf::from(format!("{folder}/{}", name.display())));
+            if !name.to_string_lossy().starts_with('.') {
+                paths.push(PathBuf::from(format!("{folder}/{}", name.display())));
+            }
         }
     }
     paths
+}
+
+fn subfolders(folders: &[&str]) -> Vec<PathBuf> {
+    entries(folders).into_iter().filter(|path| !is_file(path)).collect()
 }
 
 fn is_file(path: &Path) -> bool {
@@ -32,7 +38,7 @@ fn is_file(path: &Path) -> bool {
 #[test]
 fn every_recipe_is_in_every_list_of_recipes() {
     let lists = ["README.md", "docs/choose.md", "docs/skill/concurrency-cookbook/SKILL.md"];
-    for recipe in entries(&GROUPS) {
+    for recipe in subfolders(&GROUPS) {
         let page = format!("{}/README.md", recipe.display());
         for list in lists {
             assert!(read(list).contains(&page), "{list} does not link to {page}");
@@ -44,7 +50,7 @@ fn every_recipe_is_in_every_list_of_recipes() {
 fn every_recipe_shows_a_picture() {
     // These need a real database or disk, so they cannot run on a paused clock.
     let exceptions = ["lease", "wal"];
-    for recipe in entries(&GROUPS) {
+    for recipe in subfolders(&GROUPS) {
         let is_exception = exceptions.iter().any(|name| recipe.ends_with(name));
         let has_picture = read(recipe.join("README.md")).contains("/pictures/");
         assert!(has_picture || is_exception, "{} has no picture", recipe.display());
@@ -54,7 +60,7 @@ fn every_recipe_shows_a_picture() {
 /// Only the recipes and the workspace's dependencies count as crates, and features are not checked.
 #[test]
 fn every_recipe_page_adds_the_crates_that_its_examples_use() {
-    let recipes = entries(&GROUPS);
+    let recipes = subfolders(&GROUPS);
     let manifest = read("Cargo.toml");
     let (_, dependencies) = manifest.split_once("[workspace.dependencies]").unwrap();
     let (dependencies, _) = dependencies.split_once("\n[").unwrap();
@@ -82,7 +88,7 @@ fn every_recipe_page_adds_the_crates_that_its_examples_use() {
 /// rustdoc and the book hide a line that starts with `# `, but GitHub shows it, and it breaks a paste.
 #[test]
 fn no_recipe_page_has_hidden_lines() {
-    for recipe in entries(&GROUPS) {
+    for recipe in subfolders(&GROUPS) {
         for line in rust_code(&read(recipe.join("README.md"))).lines().map(str::trim) {
             let is_hidden = line == "#" || line.starts_with("# ");
             assert!(!is_hidden, "the page of {} hides a line: {line}", recipe.display());
@@ -124,8 +130,8 @@ fn path_roots(code: &str) -> impl Iterator<Item = &str> {
 /// must enable features if the example requires any. Nothing is run.
 #[test]
 fn every_command_that_runs_an_example_works_as_written() {
-    let mut packages = entries(&GROUPS);
-    packages.extend(entries(&["examples", "tools"]));
+    let mut packages = subfolders(&GROUPS);
+    packages.extend(subfolders(&["examples", "tools"]));
     let mut pages = entries(&["docs"]);
     pages.extend(packages.iter().map(|package| package.join("README.md")));
     pages.retain(|page| is_file(page) && page.extension().is_some_and(|end| end == "md"));

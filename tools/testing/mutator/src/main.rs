@@ -81,9 +81,9 @@ fn main() -> Result<ExitCode> {
     let mut options = Options::parse()?;
     if options.recipes.is_empty() {
         for entry in fs::read_dir(tool.join("harmless"))? {
-            options
-                .recipes
-                .extend(entry?.path().file_stem().map(|name| name.display().to_string()));
+            let file = entry?.file_name().display().to_string();
+            let recipe = file.strip_suffix(".txt").filter(|name| !name.starts_with('.'));
+            options.recipes.extend(recipe.map(str::to_owned));
         }
         options.recipes.sort();
     }
@@ -99,7 +99,9 @@ fn main() -> Result<ExitCode> {
         }
     }
     if problems > 0 {
-        eprintln!("{problems} mutants need attention. tools/testing/mutator/README.md says what to do.");
+        eprintln!(
+            "{problems} mutants need attention. tools/testing/mutator/README.md says what to do."
+        );
         return Ok(ExitCode::FAILURE);
     }
     Ok(ExitCode::SUCCESS)

@@ -1,10 +1,10 @@
 //! Drives pages in headless Chromium, at the widths of a phone and of a desktop.
 
-use std::fs;
 use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
+use std::{env, fs};
 
 pub use fantoccini::elements::Element;
 pub use fantoccini::{self, Client, Locator};
@@ -30,6 +30,16 @@ const TOO_WIDE: &str = "
         .map((element) => element.outerHTML.slice(0, 90));
 ";
 
+/// Returns whether `CHROMEDRIVER` names the program that drives Chromium. If not, it reports `test`
+/// as skipped.
+pub fn has_browser(test: &str) -> bool {
+    let is_set = env::var_os("CHROMEDRIVER").is_some();
+    if !is_set {
+        crate::report_skip(&format!("{test} in a browser: CHROMEDRIVER is not set"));
+    }
+    is_set
+}
+
 /// Runs `test` at both widths, and then checks that the page fits into the window.
 pub async fn check_page(test: impl AsyncFn(&Client, u32)) {
     at_both_widths(PAGE_HEIGHT, async |client, width| {
@@ -45,7 +55,8 @@ pub async fn check_page(test: impl AsyncFn(&Client, u32)) {
 ///
 /// An uncaught error in a script fails the test, whenever and on whichever page it was thrown.
 pub async fn at_both_widths(height: u32, test: impl AsyncFn(&Client, u32)) {
-    let mut driver = Process::spawn(Command::new("chromedriver").arg("--port=0"));
+    let program = env::var_os("CHROMEDRIVER").expect("the test has called `has_browser`");
+    let mut driver = Process::spawn(Command::new(program).arg("--port=0"));
     let port = driver.word_after("successfully on port ");
     for width in [PHONE_WIDTH, DESKTOP_WIDTH] {
         let profile = tempfile::tempdir().unwrap();

@@ -162,9 +162,16 @@ impl Process {
 
     /// Returns whether the process has stopped running, because it is paused or has exited.
     pub fn is_paused(&self) -> bool {
-        let pid = self.child.id().to_string();
-        let state = Command::new("ps").args(["-o", "state=", "-p", &pid]).output().unwrap().stdout;
-        matches!(state.first(), Some(b'T' | b'Z') | None)
+        cfg_select! {
+            unix => {
+                use rustix::process::{Pid, WaitId, WaitIdOptions as Options, waitid};
+
+                // With the last two options, the call neither blocks nor consumes the event.
+                let options = Options::STOPPED | Options::EXITED | Options::NOHANG | Options::NOWAIT;
+                waitid(WaitId::Pid(Pid::from_child(&self.child)), options).unwrap().is_some()
+            }
+            _ => panic!("pausing a process needs Unix"),
+        }
     }
 
     /// Resumes the process if it is paused.
@@ -174,9 +181,22 @@ impl Process {
 
     /// Sends a signal, such as `TERM`.
     pub fn signal(&self, name: &str) {
-        let pid = self.child.id().to_string();
-        let status = Command::new("kill").args(["-s", name, &pid]).status().unwrap();
-        assert!(status.success());
+        assert!(send_signal(&self.child, name), "cannot send SIG{name}");
+    }
+
+    /// Makes the process's writes beyond this offset in a file fail, as if the disk were full.
+    /// `None` removes the limit. The process must ignore `SIGXFSZ`, and this works only on Linux.
+    pub fn limit_file_size(&self, bytes: Option<u64>) {
+        cfg_select! {
+            target_os = "linux" => {
+                use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
+
+                let maximum = getrlimit(Resource::Fsize).maximum;
+                let limit = Rlimit { current: bytes.or(maximum), maximum };
+                prlimit(Some(Pid::from_child(&self.child)), Resource::Fsize, limit).unwrap();
+            }
+            _ => panic!("only Linux can limit the files of another process to {bytes:?} bytes"),
+        }
     }
 }
 
@@ -185,6 +205,14 @@ impl Drop for Process {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
+}
+
+/// Sends a signal, and returns whether that worked.
+///
+/// It uses the shell's `kill`, because a minimal system has no program of that name.
+pub(crate) fn send_signal(child: &Child, name: &str) -> bool {
+    let kill = format!("kill -s {name} {}", child.id());
+    Command::new("sh").args(["-c", &kill]).status().is_ok_and(|status| status.success())
 }
 
 /// Calls `check` until it returns a value, for at most [`HANG_TIMEOUT`].

@@ -22,9 +22,12 @@ impl Redis {
     ///
     /// It does not wait until the server accepts connections, but [`command`](Self::command) does.
     pub fn start(test: &str) -> Option<Self> {
-        if Command::new("redis-server").arg("--version").output().is_err() {
-            crate::report_skip(&format!("{test}: Redis is not installed"));
-            return None;
+        for program in ["redis-server", "redis-cli", "setpriv"] {
+            let version = Command::new(program).arg("--version").output();
+            if version.is_err() {
+                crate::report_skip(&format!("{test}: {program} is not installed"));
+                return None;
+            }
         }
         Some(Self::spawn(tempfile::tempdir().unwrap(), None))
     }
@@ -113,13 +116,14 @@ pub struct ReplicatedRedis {
 }
 
 impl ReplicatedRedis {
-    /// Starts both servers, and waits until the replica receives changes.
-    pub async fn start() -> Self {
-        let mut primary = Redis::spawn(tempfile::tempdir().unwrap(), None);
-        let mut replica = Redis::spawn(tempfile::tempdir().unwrap(), None);
+    /// Starts both servers, and waits until the replica receives changes. Reports `test` as skipped
+    /// if Redis is not installed.
+    pub async fn start(test: &str) -> Option<Self> {
+        let mut primary = Redis::start(test)?;
+        let mut replica = Redis::start(test)?;
         replica.follow(&mut primary).await;
         let address = Proxy::start(primary.server.port).await;
-        Self { primary, replica, address }
+        Some(Self { primary, replica, address })
     }
 
     /// Returns the URL that stays the same across failovers.

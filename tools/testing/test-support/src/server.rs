@@ -11,6 +11,7 @@ use std::process::{Child, Command};
 use tempfile::TempDir;
 use tokio::task::spawn_blocking;
 
+use crate::process::send_signal;
 use crate::wait_until;
 
 /// A server process, which is stopped on drop.
@@ -55,8 +56,7 @@ impl Server {
         // Send the signal only if the process is still running. Once it has exited and been waited
         // for, its ID may belong to another process.
         if matches!(child.try_wait(), Ok(None)) {
-            let pid = child.id().to_string();
-            let _ = Command::new("kill").args(["-s", self.crash_signal, &pid]).status();
+            send_signal(&child, self.crash_signal);
             let _ = child.wait();
         }
     }

@@ -233,10 +233,7 @@ fn assign(mut tests: Vec<String>, stages: &[Stage]) -> Result<Vec<Vec<String>>, 
 /// Cargo may have left several builds of each, and only `project_crates` knows which ones belong
 /// together. So each name refers to a library of one line, which re-exports the crate from there.
 fn build_crates() -> io::Result<String> {
-    // With this feature, cargo has built them along with the runner.
-    if !cfg!(feature = "projects") {
-        eprintln!("Building the crates that the tests need. The first time takes a few minutes.");
-    }
+    eprintln!("Building the crates that the tests need. The first time takes a few minutes.");
     let Library { mut arguments, build_id } = Library::build("project-crates")?;
     let directory = cache()?.join("crates").join(format!("{build_id:016x}"));
     fs::create_dir_all(&directory)?;

@@ -114,7 +114,7 @@ fn count_unreported_gaps(lines: &[String], promotions: &[Range<u64>]) -> usize {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn publishing_resumes_when_the_primary_becomes_a_replica() {
-    let mut redis = ReplicatedRedis::start().await;
+    let Some(mut redis) = ReplicatedRedis::start("pub-sub in a switchover").await else { return };
     let topics = PubSub::open(&redis.url(), "shop", 10).await.unwrap();
     let mut subscription = topics.subscribe("*").unwrap();
 
@@ -131,7 +131,7 @@ async fn publishing_resumes_when_the_primary_becomes_a_replica() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn subscribers_are_told_about_every_gap() {
-    let mut redis = ReplicatedRedis::start().await;
+    let Some(mut redis) = ReplicatedRedis::start("pub-sub under chaos").await else { return };
     let mut publishers = Group::start("pub_sub::chaos::publisher", redis.url(), 2);
     let mut subscribers = Group::start("pub_sub::chaos::subscriber", redis.url(), 3);
     // This process is never restarted, so it has to recover from every fault by itself.

@@ -45,7 +45,9 @@ async fn call(rate: u32, burst: u32) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn calls_resume_when_the_primary_becomes_a_replica() {
-    let mut redis = ReplicatedRedis::start().await;
+    let Some(mut redis) = ReplicatedRedis::start("rate-limiter in a switchover").await else {
+        return;
+    };
     let rate = Rate::per_second(100);
     let limiter = RateLimiter::open(&redis.url(), "mail", rate).await.unwrap();
 
@@ -68,7 +70,7 @@ fn count_calls(versions: &[Group], period: Range<u128>) -> u32 {
 /// only callers, checks the number of their calls, and ends with one fault of Redis.
 #[tokio::test(flavor = "multi_thread")]
 async fn four_processes_keep_one_limit() {
-    let mut redis = ReplicatedRedis::start().await;
+    let Some(mut redis) = ReplicatedRedis::start("rate-limiter under chaos").await else { return };
     let mut versions = ["rate_limiter::chaos::old_caller", "rate_limiter::chaos::new_caller"]
         .map(|test| Group::start(test, redis.url(), 2));
     let mut faults = 0;

@@ -42,7 +42,8 @@ cargo run --release -- report NAME..      measures for some minutes, and draws t
 cargo run --release -- redraw             updates the charts, generated text and links to code
 ";
 
-fn main() -> ExitCode {
+/// Runs the command that the arguments of the process name.
+pub fn main() -> ExitCode {
     let arguments = env::args_os().skip(1).map(|argument| argument.to_string_lossy().into_owned());
     let arguments: Vec<_> = arguments.collect();
     let arguments: Vec<_> = arguments.iter().map(String::as_str).collect();
