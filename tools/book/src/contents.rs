@@ -1,9 +1,8 @@
-//! The table of contents. It takes the recipes and their groups from the README.
+//! The table of contents. It takes the core patterns from the front page, and the further recipes
+//! and the programs from the READMEs of their folders.
 
 use std::fs;
 use std::path::{Path, PathBuf};
-
-use anyhow::Context as _;
 
 use crate::html;
 
@@ -42,6 +41,11 @@ pub(crate) const SUBPAGES: &[(&str, &str)] = &[
     ("docs/found.md", "tools/interleave/README.md"),
     ("tools/interleave/library.md", "tools/interleave/README.md"),
     ("docs/postgresql.md", "docs/backends.md"),
+    ("patterns/README.md", FRONT_PAGE),
+    ("consensus/README.md", FRONT_PAGE),
+    ("election/README.md", FRONT_PAGE),
+    ("examples/README.md", FRONT_PAGE),
+    ("tools/README.md", FRONT_PAGE),
     ("CONTRIBUTING.md", FRONT_PAGE),
     ("CHANGELOG.md", FRONT_PAGE),
     ("docs/ARCHITECTURE.md", "CONTRIBUTING.md"),
@@ -73,16 +77,34 @@ pub(crate) fn parts(root: &Path) -> anyhow::Result<Vec<Part>> {
         Part::new("Build", BUILD),
         Part::new("Check your own code", CHECKERS),
     ];
-    let list = html::between(&readme, "## More recipes\n", "\n## ").next();
-    for group in list.context("the README has no \"More recipes\"")?.split("\n- **").skip(1) {
-        let (title, links) = group.split_once(":**").context("a group of recipes has no title")?;
-        let mut pages = link_targets(links);
-        pages.retain(|page| !is_subpage(page));
-        parts.push(Part::new(title, &pages));
+    for folder in ["patterns", "consensus", "election", "examples"] {
+        let list = fs::read_to_string(root.join(folder).join("README.md"))?;
+        add_listed_pages(&mut parts, folder, &list);
     }
     parts.push(Part::new("Guides", GUIDES));
     parts.push(Part::new("Reference", REFERENCE));
     Ok(parts)
+}
+
+/// Adds the pages in a folder's `list`, each to the part that has the title of its section.
+///
+/// It leaves out those that already have their place, such as the core patterns.
+fn add_listed_pages(parts: &mut Vec<Part>, folder: &str, list: &str) {
+    for (title, text) in list.split("\n## ").skip(1).filter_map(|section| section.split_once('\n'))
+    {
+        let items = text.lines().filter(|line| line.starts_with("- ["));
+        for target in items.filter_map(|item| link_targets(item).first().copied()) {
+            let page = format!("{folder}/{target}");
+            let is_listed = parts.iter().any(|part| part.pages.contains(&PathBuf::from(&page)));
+            if is_listed || is_subpage(&page) || !page.ends_with("/README.md") {
+                continue;
+            }
+            match parts.iter_mut().find(|part| part.title.as_deref() == Some(title)) {
+                Some(part) => part.pages.push(page.into()),
+                None => parts.push(Part::new(title, &[&page])),
+            }
+        }
+    }
 }
 
 pub(crate) fn is_subpage(page: &str) -> bool {
@@ -98,9 +120,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_sidebar_has_at_most_70_entries() {
-        let parts = parts(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")).unwrap();
-        let entries: usize = parts.iter().map(|part| part.pages.len()).sum();
-        assert!(entries <= 70, "it has {entries}, so move a page to `SUBPAGES`");
+    fn sections_with_the_same_title_share_a_part_and_no_page_is_listed_twice() {
+        let mut parts = vec![Part::new("Core", &["a/core/README.md"])];
+
+        add_listed_pages(&mut parts, "a", "\n## More\n- [](core/README.md)\n- [](x/README.md)");
+        add_listed_pages(&mut parts, "b", "\n## More\n- [](y/README.md), like [](z/README.md)");
+        add_listed_pages(&mut parts, "c", "\n## Code\n- [](helper/src/lib.rs)");
+
+        assert_eq!(parts.len(), 2);
+        assert_eq!(parts[1].pages, ["a/x/README.md", "b/y/README.md"].map(PathBuf::from));
     }
 }

@@ -67,7 +67,11 @@ fn run(arguments: &[&str]) -> anyhow::Result<()> {
             serve::run(&root()?, port)?;
         }
         ["build", folder] => build(Path::new(folder))?,
-        ["redraw"] => report::redraw(&root()?)?,
+        ["redraw"] => {
+            let root = root()?;
+            report::redraw(&root)?;
+            why::check_marks(&root)?;
+        }
         ["report", names @ ..] if !names.is_empty() => report::run(&root()?, names)?,
         _ => bail!("`{}` is not a command; --help lists them", arguments.join(" ")),
     }

@@ -14,6 +14,11 @@ const LISTS: &[&str] = &[
     "docs/faults.html",
     "docs/origin.html",
     "docs/skill/concurrency-cookbook/SKILL.html",
+    "patterns/README.html",
+    "consensus/README.html",
+    "election/README.html",
+    "examples/README.html",
+    "tools/README.html",
 ];
 
 const KEYWORDS: &str = "<!-- keywords:";

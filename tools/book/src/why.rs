@@ -8,11 +8,11 @@ use std::fs;
 use std::ops::Range;
 use std::path::Path;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use serde::Deserialize;
 
 use crate::html::HIDE_SIDEBAR;
-use crate::repository::path_to_root;
+use crate::repository::{self, path_to_root};
 use crate::source::{Page, title_of_test};
 use crate::trace::{self, File};
 
@@ -72,6 +72,31 @@ pub(crate) fn marks(root: &Path, path: &str, code: &str) -> anyhow::Result<Vec<M
     }
     marks.sort_by_key(|marked| marked.lines.start);
     Ok(marks)
+}
+
+/// Fails if a marked line can no longer be found, and names each of them.
+pub(crate) fn check_marks(root: &Path) -> anyhow::Result<()> {
+    let mut lost = String::new();
+    let lists = repository::files(&root.join("docs/why"))?;
+    for list in lists.iter().filter(|file| repository::is_source(file, "toml")) {
+        let name = list.strip_prefix(root)?.display();
+        let text = fs::read_to_string(list)?;
+        let marks: Marks = toml::from_str(&text).with_context(|| format!("cannot read {name}"))?;
+        for mark in marks.mark {
+            let code = fs::read_to_string(root.join(&mark.file)).unwrap_or_default();
+            if mark.locate(&code).is_none() {
+                let line = mark.before.lines().next().unwrap_or_default();
+                let function = mark.function();
+                lost += &format!("  {}, in `{function}`: `{line}` (marked in {name})\n", mark.file);
+            }
+        }
+    }
+    ensure!(
+        lost.is_empty(),
+        "the book explains these lines, but cannot find them:\n{lost}\
+         tools/testing/mutator/README.md says how to record them again"
+    );
+    Ok(())
 }
 
 /// Returns the list of marks at the top of a source file's page.
@@ -229,7 +254,6 @@ fn indent(line: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::repository::files;
 
     const CODE: &str = "\
 impl Drop for Waiter {
@@ -246,17 +270,18 @@ impl Drop for Permit {
 }
 ";
 
+    const MARK: &str = r#"
+        file = "a/b/src/lock.rs"
+        mutant = "Permit::drop: delete `self.wake();`"
+        guarantee = ""
+        cause = ""
+        test = "schedules gone"
+        before = "self.wake();"
+        after = ""
+    "#;
+
     fn mark() -> Mark {
-        let text = r#"
-            file = "a/b/src/lock.rs"
-            mutant = "Permit::drop: delete `self.wake();`"
-            guarantee = ""
-            cause = ""
-            test = "schedules gone"
-            before = "self.wake();"
-            after = ""
-        "#;
-        toml::from_str(text).unwrap()
+        toml::from_str(MARK).unwrap()
     }
 
     #[test]
@@ -277,16 +302,20 @@ impl Drop for Permit {
     }
 
     #[test]
+    fn a_marked_line_that_is_gone_is_named() {
+        let root = tempfile::tempdir().unwrap();
+        let lists = root.path().join("docs/why");
+        fs::create_dir_all(&lists).unwrap();
+        fs::write(lists.join("b.toml"), format!("[[mark]]{MARK}")).unwrap();
+        fs::write(lists.join(".DS_Store"), [0xff]).unwrap();
+
+        let error = check_marks(root.path()).unwrap_err().to_string();
+
+        assert!(error.contains("a/b/src/lock.rs, in `Permit::drop`: `self.wake();`"), "{error}");
+    }
+
+    #[test]
     fn every_marked_line_exists() {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-        for list in files(&root.join("docs/why")).unwrap() {
-            let marks: Marks = toml::from_str(&fs::read_to_string(&list).unwrap()).unwrap();
-            for mark in marks.mark {
-                let code = fs::read_to_string(root.join(&mark.file)).unwrap();
-                let Mark { file, mutant, .. } = &mark;
-                let advice = "tools/testing/mutator/README.md says how to record it again";
-                assert!(mark.locate(&code).is_some(), "{file}, {mutant} was edited; {advice}");
-            }
-        }
+        check_marks(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")).unwrap();
     }
 }

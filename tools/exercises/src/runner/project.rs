@@ -1,9 +1,12 @@
 //! Projects, in which the reader writes a recipe from scratch and the recipe's tests judge it.
 //!
 //! A project is a folder in `docs/projects`. Its `project.md` names the recipe's source file, from
-//! which [`blank`] generates the reader's starting file, and divides the tests into stages. Each
+//! which [`blank`] generates the reader's starting file, and lists the tests of each stage. Each
 //! `.rs` file in the folder is the root of a test program, which joins some of the recipe's test
 //! files with the reader's file. [`judge`] runs those, and [`session`] shows the result.
+//!
+//! A test that no stage lists is not even compiled. So a recipe can get a new method and its tests
+//! without breaking the file of a reader who has already started.
 
 mod blank;
 mod judge;
@@ -59,7 +62,7 @@ struct Stage {
     title: String,
     task: String,
     hints: Vec<String>,
-    /// Each is `program::module::test`, or `program::module::` for all tests of a module.
+    /// Each is `program::module::test`.
     tests: Vec<String>,
 }
 

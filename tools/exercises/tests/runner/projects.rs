@@ -1,6 +1,6 @@
 //! Tests that the projects keep up with their recipes, and that a hang gets a verdict.
 //!
-//! The runner itself refuses a project whose stages and tests do not match.
+//! The runner itself refuses a project whose stages list a test that does not exist.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -64,24 +64,6 @@ fn every_stage_has_two_hints_and_only_the_last_may_be_optional() {
         for stage in text.split("\n## ").skip(1) {
             assert_eq!(stage.matches("\n### Hint").count(), 2, "{stage}");
             assert!(!stage.starts_with("Optional") || text.ends_with(stage), "{stage}");
-        }
-    }
-}
-
-#[test]
-fn a_project_for_a_variant_has_all_test_files_that_the_variants_share() {
-    for project in projects() {
-        let source = source(&project);
-        if !source.ends_with("lock.rs") && !source.ends_with("channel.rs") {
-            continue;
-        }
-        for program in ["contract", "schedules"] {
-            let root = fs::read_to_string(project.join(format!("{program}.rs"))).unwrap();
-            for file in entries(&source.ancestors().nth(2).unwrap().join("tests").join(program)) {
-                let is_shared = fs::read_to_string(&file).unwrap().contains("use super::variant");
-                let name = file.file_name().unwrap().to_str().unwrap();
-                assert!(!is_shared || root.contains(name), "{} is missing", file.display());
-            }
         }
     }
 }

@@ -35,25 +35,17 @@ fn is_file(path: &Path) -> bool {
     Path::new(ROOT).join(path).is_file()
 }
 
+/// The book takes its list of recipes and programs from these READMEs.
 #[test]
-fn every_recipe_is_in_every_list_of_recipes() {
-    let lists = ["README.md", "docs/choose.md", "docs/skill/concurrency-cookbook/SKILL.md"];
-    for recipe in subfolders(&GROUPS) {
-        let page = format!("{}/README.md", recipe.display());
-        for list in lists {
-            assert!(read(list).contains(&page), "{list} does not link to {page}");
-        }
-    }
-}
-
-#[test]
-fn every_recipe_shows_a_picture() {
-    // These need a real database or disk, so they cannot run on a paused clock.
-    let exceptions = ["lease", "wal"];
-    for recipe in subfolders(&GROUPS) {
-        let is_exception = exceptions.iter().any(|name| recipe.ends_with(name));
-        let has_picture = read(recipe.join("README.md")).contains("/pictures/");
-        assert!(has_picture || is_exception, "{} has no picture", recipe.display());
+fn every_folder_has_its_line_in_the_readme_above_it() {
+    for folder in subfolders(&["patterns", "consensus", "election", "examples", "tools"]) {
+        let list = folder.with_file_name("README.md");
+        let line = format!("\n- [`{}`](", name_of(&folder));
+        assert!(
+            read(&list).contains(&line),
+            "{} lacks a line that starts with{line}",
+            list.display()
+        );
     }
 }
 

@@ -12,7 +12,7 @@ use std::{env, fs, io, thread};
 
 use super::{PROJECTS, Project, Stage};
 use crate::check::{CHECKER_LINES, COMPILER_TIMEOUT, cache, judge_timeout};
-use crate::exercise::repository;
+use crate::exercise::{read, repository};
 use crate::process::{self, Cancel};
 use crate::toolchain::{Library, output_of, rustc};
 
@@ -99,14 +99,15 @@ impl<'a> Judge<'a> {
         let diagram = self.directory.join("diagram.html");
         _ = fs::remove_file(&diagram);
 
-        for (stage, tests) in self.tests_by_stage()?.into_iter().enumerate() {
+        self.check_that_the_listed_tests_exist()?;
+        for (stage, Stage { tests, .. }) in self.project.stages.iter().enumerate() {
             for test in tests {
                 let (program, name) = test.split_once("::").expect("it starts with its program");
                 let mut command = self.program(program);
                 command.args([name, "--exact", "--nocapture", "--quiet"]);
                 command.env("PROJECT_DIAGRAM", &diagram).env("RUST_BACKTRACE", "0");
-                let run = || process::run(command, timeout_of(&test), cancel);
-                let ended = notice_if_slow(run, || on_slow_test(&test))?;
+                let run = || process::run(command, timeout_of(test), cancel);
+                let ended = notice_if_slow(run, || on_slow_test(test))?;
 
                 if !ended.status.is_some_and(|status| status.success()) {
                     return Ok(Verdict::Fails(Failure {
@@ -114,7 +115,7 @@ impl<'a> Judge<'a> {
                         status: ended.status,
                         output: self.shorten_paths(&without_harness(&ended.output, name)),
                         diagram: fs::read_to_string(diagram).unwrap_or_default(),
-                        test,
+                        test: test.clone(),
                     }));
                 }
             }
@@ -129,6 +130,9 @@ impl<'a> Judge<'a> {
         fs::create_dir_all(&self.directory)?;
         fs::write(self.directory.join("variant.rs"), module)?;
         fs::write(self.directory.join("arguments"), &self.arguments)?;
+        for program in &self.project.programs {
+            self.copy_sources(program)?;
+        }
 
         thread::scope(|scope| {
             let spawn = |program| scope.spawn(move || self.compile(program, cancel));
@@ -143,10 +147,37 @@ impl<'a> Judge<'a> {
         })
     }
 
+    /// Copies a program's root and the files that it names, with only the tests that a stage lists.
+    fn copy_sources(&self, program: &str) -> io::Result<()> {
+        let root = format!("{PROJECTS}/{}/{program}.rs", self.project.name);
+        let root_code = read(&repository().join(&root))?;
+        let modules = root_code
+            .lines()
+            .filter_map(|line| line.strip_prefix("#[path = \"../../../")?.strip_suffix("\"]"));
+        let is_listed =
+            |name: &str| self.listed_tests().any(|test| test.rsplit("::").next() == Some(name));
+
+        for file in modules.chain([root.as_str()]) {
+            let code = read(&repository().join(file))?;
+            let copy = self.directory.join(file);
+            fs::create_dir_all(copy.parent().expect("it is in the directory"))?;
+            fs::write(copy, without_unlisted_tests(&code, is_listed))?;
+        }
+        Ok(())
+    }
+
     /// Compiles one program, and returns its first errors if it has any.
     fn compile(&self, program: &str, cancel: &Cancel) -> io::Result<Option<String>> {
         let mut rustc = rustc();
-        rustc.current_dir(repository()).env("PROJECT_VARIANT", self.directory.join("variant.rs"));
+        rustc
+            .current_dir(&self.directory)
+            .env("PROJECT_VARIANT", self.directory.join("variant.rs"));
+        // Traces should name the files in the repository, and not their copies.
+        rustc.arg(format!(
+            "--remap-path-prefix={}={}",
+            self.directory.display(),
+            repository().display()
+        ));
         rustc.arg(format!("{PROJECTS}/{}/{program}.rs", self.project.name));
         rustc.args(["--test", "--out-dir"]).arg(&self.directory);
         rustc.arg(format!("-Cincremental={}", self.directory.join("incremental").display()));
@@ -166,20 +197,26 @@ impl<'a> Judge<'a> {
         Ok(Some(self.shorten_paths(&errors.join("\n\n"))))
     }
 
-    /// Returns the tests of each stage. It is an error if they differ from those in the programs.
-    fn tests_by_stage(&self) -> io::Result<Vec<Vec<String>>> {
+    /// Running a test that does not exist would succeed, so a stage must not list one.
+    fn check_that_the_listed_tests_exist(&self) -> io::Result<()> {
         let mut tests = Vec::new();
         for program in &self.project.programs {
             let list = self.program(program).arg("--list").output()?.stdout;
             let list = String::from_utf8_lossy(&list);
             let names = list.lines().filter_map(|line| line.strip_suffix(": test"));
-            // The reader's file may have tests of its own.
-            let names = names.filter(|name| !name.starts_with("variant::"));
             tests.extend(names.map(|name| format!("{program}::{name}")));
         }
-        assign(tests, &self.project.stages).map_err(|problem| {
-            io::Error::other(format!("{PROJECTS}/{}/project.md {problem}", self.project.name))
-        })
+        match self.listed_tests().find(|test| !tests.contains(test)) {
+            Some(missing) => Err(io::Error::other(format!(
+                "{PROJECTS}/{}/project.md lists `{missing}`, which does not exist",
+                self.project.name
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    fn listed_tests(&self) -> impl Iterator<Item = &String> {
+        self.project.stages.iter().flat_map(|stage| &stage.tests)
     }
 
     fn program(&self, name: &str) -> Command {
@@ -208,24 +245,22 @@ pub(super) fn timeout_of(test: &str) -> Duration {
     judge_timeout() * factor
 }
 
-/// Divides the tests among the stages, and requires that each belongs to exactly one.
-fn assign(mut tests: Vec<String>, stages: &[Stage]) -> Result<Vec<Vec<String>>, String> {
-    let mut by_stage = Vec::new();
-    for stage in stages {
-        let mut assigned = Vec::new();
-        for entry in &stage.tests {
-            let is_module = entry.ends_with("::");
-            let is_meant =
-                |test: &mut String| test == entry || is_module && test.starts_with(entry);
-            let meant: Vec<_> = tests.extract_if(.., is_meant).collect();
-            if meant.is_empty() {
-                return Err(format!("lists `{entry}`, which does not exist or is listed twice"));
-            }
-            assigned.extend(meant);
+/// Disables the tests in `code` whose names `is_listed` rejects. Every line keeps its number.
+fn without_unlisted_tests(code: &str, is_listed: impl Fn(&str) -> bool) -> String {
+    let mut result = String::new();
+    let mut rest = code;
+    for line in code.split_inclusive('\n') {
+        if (line.starts_with("#[test]") || line.starts_with("#[tokio::test"))
+            && let Some((_, signature)) = rest.split_once("fn ")
+            && let Some((name, _)) = signature.split_once('(')
+            && !is_listed(name)
+        {
+            result += "#[cfg(false)] ";
         }
-        by_stage.push(assigned);
+        result += line;
+        rest = &rest[line.len()..];
     }
-    if tests.is_empty() { Ok(by_stage) } else { Err(format!("has no stage for {tests:?}")) }
+    result
 }
 
 /// Builds the [`CRATES`] if necessary, and returns the arguments with which rustc finds them.
@@ -283,4 +318,19 @@ fn without_harness(output: &str, name: &str) -> String {
     let mut lines: Vec<_> = lines.filter(|line| !is_noise(line.trim_start())).collect();
     lines.dedup_by(|line, previous| line.is_empty() && previous.is_empty());
     lines[lines.len().saturating_sub(MAX_OUTPUT_LINES)..].join("\n").trim().to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_test_that_no_stage_lists_is_disabled() {
+        let kept = "fn helper() {}\n#[test]\nfn old() {}\n";
+        for new in ["#[test]\n#[should_panic]\nfn new() {}\n", "#[tokio::test]\nasync fn new() {}"]
+        {
+            let code = without_unlisted_tests(&format!("{kept}{new}"), |name| name == "old");
+            assert_eq!(code, format!("{kept}#[cfg(false)] {new}"));
+        }
+    }
 }
