@@ -1,73 +1,106 @@
-//! Sends 20 emails to a local server that rejects each recipient twice with a temporary error, as
-//! greylisting spam filters do. One address does not exist, and is not retried.
+//! Sends 40 emails through a queue and four workers. The local server rejects every tenth recipient
+//! twice with a temporary error, as greylisting spam filters do. One address does not exist, and is
+//! not retried.
+//!
+//! A worker makes only one attempt. Each email has a task of its own that waits out the backoff and
+//! queues it again, so a worker never sleeps and never blocks on its own full queue.
 //!
 //! `cargo run -p retry --example mail`
 
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::io;
-use std::sync::Mutex;
-use std::time::Duration;
+use std::sync::{Arc, Mutex};
 
 use lettre::transport::smtp::{self, response::Response};
 use lettre::{AsyncSmtpTransport, AsyncTransport, Message, Tokio1Executor};
 use retry::{Next, Policy, Retry};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{Mutex as AsyncMutex, mpsc, oneshot};
 use tokio::task::JoinSet;
 
 type Mailer = AsyncSmtpTransport<Tokio1Executor>;
 
-#[derive(Debug, PartialEq)]
-enum Outcome {
-    Delivered { attempts: u32 },
-    Failed { attempts: u32 },
+const EMAILS: usize = 40;
+const WORKERS: usize = 4;
+/// Limits the emails that are queued, being sent or backing off, however long the mailing list is.
+const MAX_UNFINISHED: usize = 16;
+
+/// Asks a worker to send an email once.
+struct Attempt {
+    email: Message,
+    reply: oneshot::Sender<Result<Response, smtp::Error>>,
 }
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn Error>> {
     let port = start_server().await?;
     let mailer = Mailer::builder_dangerous("127.0.0.1").port(port).build();
-    let retry = Retry::new(Policy {
-        max_retries: 4,
-        initial_backoff: Duration::from_millis(50),
-        max_backoff: Duration::from_secs(1),
-        budget_percent: 80, // It is normal for this server to refuse two attempts out of three.
-    });
+    let retry = Retry::new(Policy::default());
 
+    let (queue, attempts) = mpsc::channel(WORKERS);
+    let attempts = Arc::new(AsyncMutex::new(attempts));
+    let mut workers = JoinSet::new();
+    for number in 1..=WORKERS {
+        workers.spawn(work(number, mailer.clone(), Arc::clone(&attempts)));
+    }
+
+    let readers = (1..EMAILS).map(|number| format!("reader{number}@localhost"));
     let mut deliveries = JoinSet::new();
-    for number in 1..20 {
-        let email = newsletter(&format!("reader{number}@localhost"))?;
-        deliveries.spawn(deliver(mailer.clone(), retry.clone(), email));
+    let mut outcomes = Vec::new();
+    for recipient in readers.chain(["unknown@localhost".to_owned()]) {
+        if deliveries.len() == MAX_UNFINISHED {
+            outcomes.push(deliveries.join_next().await.expect("the set is full")?);
+        }
+        deliveries.spawn(deliver(queue.clone(), retry.clone(), newsletter(&recipient)?));
     }
-    for outcome in deliveries.join_all().await {
-        assert_eq!(outcome, Outcome::Delivered { attempts: 3 });
-    }
+    // Each delivery has its own sender, so the queue stays open until the last retry is done.
+    drop(queue);
+    outcomes.extend(deliveries.join_all().await);
+    let attempts_made: usize = workers.join_all().await.iter().sum();
 
-    let outcome = deliver(mailer, retry, newsletter("unknown@localhost")?).await;
-    assert_eq!(outcome, Outcome::Failed { attempts: 1 });
+    let delivered = outcomes.iter().filter(|outcome| outcome.is_ok()).count();
+    println!("{delivered} of {EMAILS} emails delivered, in {attempts_made} attempts");
+    assert_eq!(delivered, EMAILS - 1);
+    assert_eq!(attempts_made, EMAILS + 2 * (delivered / 10));
     Ok(())
 }
 
-/// Sends an email with retries, and prints the outcome.
-async fn deliver(mailer: Mailer, retry: Retry, email: Message) -> Outcome {
-    let mut attempts = 0;
-    let send = || {
-        attempts += 1;
-        mailer.send(email.clone())
+/// Queues an email, and queues it again after each temporary error.
+async fn deliver(
+    queue: mpsc::Sender<Attempt>,
+    retry: Retry,
+    email: Message,
+) -> Result<Response, smtp::Error> {
+    let attempt = || async {
+        let (reply, result) = oneshot::channel();
+        queue.send(Attempt { email: email.clone(), reply }).await.expect("the workers are running");
+        result.await.expect("a worker replies to every attempt")
     };
-    let result = retry.run(send, classify).await;
+    retry.run(attempt, classify).await
+}
 
-    let recipient = &email.envelope().to()[0];
-    match result {
-        Ok(_) => {
-            println!("{recipient}: delivered on attempt {attempts}");
-            Outcome::Delivered { attempts }
+/// Sends emails until the queue is closed and empty, and returns the number of attempts.
+async fn work(
+    number: usize,
+    mailer: Mailer,
+    queue: Arc<AsyncMutex<mpsc::Receiver<Attempt>>>,
+) -> usize {
+    let mut attempts = 0;
+    loop {
+        // A `while let` would hold the lock during the whole body, and only one worker could send.
+        let next = queue.lock().await.recv().await;
+        let Some(Attempt { email, reply }) = next else { return attempts };
+        attempts += 1;
+
+        let recipient = email.envelope().to()[0].clone();
+        let result = mailer.send(email).await;
+        match &result {
+            Ok(_) => println!("worker {number}, {recipient}: delivered"),
+            Err(error) => println!("worker {number}, {recipient}: {error}"),
         }
-        Err(error) => {
-            println!("{recipient}: {error} on attempt {attempts}");
-            Outcome::Failed { attempts }
-        }
+        let _ = reply.send(result);
     }
 }
 
@@ -115,7 +148,7 @@ async fn serve(mut connection: TcpStream) -> io::Result<()> {
             _ if in_body => continue,
             "DATA" => "354 go ahead",
             "RCPT TO:<unknown@localhost>" => "550 no such address",
-            command if command.starts_with("RCPT") => greylist(command),
+            command if command.ends_with("0@localhost>") => greylist(command),
             _ => "250 ok",
         };
         in_body = line == "DATA";
@@ -124,7 +157,7 @@ async fn serve(mut connection: TcpStream) -> io::Result<()> {
     Ok(())
 }
 
-/// Rejects the first two attempts for each recipient.
+/// Rejects the first two attempts for a recipient.
 fn greylist(recipient: &str) -> &'static str {
     static ATTEMPTS: Mutex<BTreeMap<String, u32>> = Mutex::new(BTreeMap::new());
 
