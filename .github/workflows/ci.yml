@@ -21,7 +21,7 @@ jobs:
         steps: # Steps that share a build are in the same job.
           - format lint docs
           - book copied packages
-          - test pasted benches long-tests examples
+          - test pasted benches workspace examples
     steps:
       - uses: actions/checkout@v5
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
@@ -53,5 +53,10 @@ jobs:
       - run: cargo run --locked --release -- build target/book
       - run: cargo bench --locked --profile dev -- --test
       - run: bash .ci/exercise
-      # On macOS and Windows, its tests check that it refuses to run.
-      - run: cargo test --locked --no-fail-fast --package cargo-interleave --package interleave-checker
+      - if: runner.os != 'Windows'
+        run: cargo test --locked --no-fail-fast --workspace
+      # The example programs need Unix, so this names the recipes and the checker.
+      - if: runner.os == 'Windows'
+        run: |
+          recipes=$(basename -a {patterns,consensus,election}/*/ | sed 's/^/--package=/')
+          cargo test --locked --no-fail-fast $recipes --package={cargo-interleave,interleave-checker}

@@ -20,7 +20,8 @@ jobs:
     runs-on: ubuntu-latest
     container:
       image: rust:1.95
-      options: --shm-size=1g # for the browser
+      # The browser needs shared memory, and the part fresh-machine mounts file systems.
+      options: --shm-size=1g ${{ matrix.part == 'fresh-machine' && '--privileged' || '' }}
     timeout-minutes: 180
     strategy:
       fail-fast: false
