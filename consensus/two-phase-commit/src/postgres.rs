@@ -223,7 +223,7 @@ fn describe(error: Error) -> String {
 
 /// Returns a TLS connector that accepts the certificates that the system trusts.
 fn tls() -> Result<MakeRustlsConnect, rustls::Error> {
-    // Left to choose, rustls would panic in a program that also links its other provider, ring.
+    // Without an explicit provider, rustls panics if the program also links the one from `ring`.
     let config = ClientConfig::builder_with_provider(aws_lc_rs::default_provider().into())
         .with_safe_default_protocol_versions()?
         .with_platform_verifier()?

@@ -21,6 +21,8 @@ use tokio::task::block_in_place;
 use tokio::time::{sleep, timeout};
 
 const PODS: u32 = 100;
+/// A pod may die without closing its connection.
+const READ_TIMEOUT: Duration = Duration::from_secs(30);
 const RECONNECT_DELAY: Duration = Duration::from_millis(200);
 
 /// The number of readers that are inside `add`, which is where backpressure makes them wait.
@@ -31,20 +33,17 @@ async fn main() -> io::Result<()> {
     let cluster = start_cluster().await?;
     let log = tempfile::NamedTempFile::new()?;
     let (lines, batches) = batcher(Limits::default(), String::len);
-    let writer = tokio::spawn(write(batches, log.reopen()?));
-
     let shutdown = Shutdown::new();
+    shutdown.stop_on(shutdown::signal());
+    shutdown.stop_on(sleep(Duration::from_secs(5)));
+
     let mut readers = Vec::new();
     for pod in 0..PODS {
         readers.push(tokio::spawn(follow(cluster, pod, lines.clone(), shutdown.clone())));
     }
     // The batches end when the last clone is dropped, so only the readers may keep one.
     drop(lines);
-
-    let _ = timeout(Duration::from_secs(5), tokio::signal::ctrl_c()).await;
-    println!("stopping the readers");
-    shutdown.stop();
-    writer.await??;
+    write(batches, log.reopen()?).await?;
 
     let stored = fs::read_to_string(log)?;
     for (pod, reader) in readers.into_iter().enumerate() {
@@ -82,9 +81,10 @@ struct Reader {
 impl Reader {
     async fn next_line(&mut self) -> String {
         loop {
-            match self.read_line().await {
-                Ok(line) => return line,
-                Err(error) => println!("pod {}: {error}, reconnecting", self.pod),
+            match timeout(READ_TIMEOUT, self.read_line()).await {
+                Ok(Ok(line)) => return line,
+                Ok(Err(error)) => println!("pod {}: {error}, reconnecting", self.pod),
+                Err(_elapsed) => println!("pod {} is silent, reconnecting", self.pod),
             }
             sleep(RECONNECT_DELAY).await;
         }
@@ -96,14 +96,14 @@ impl Reader {
             Some(stream) => stream,
             None => self.connect().await?,
         };
-        let mut line = String::new();
-        stream.read_line(&mut line).await?;
-        if !line.ends_with('\n') {
+        let mut line = Vec::new();
+        stream.read_until(b'\n', &mut line).await?;
+        if !line.ends_with(b"\n") {
             return Err(io::Error::other("the stream has ended"));
         }
         self.stream = Some(stream);
         self.lines_read += 1;
-        Ok(line)
+        Ok(String::from_utf8_lossy(&line).into_owned())
     }
 
     async fn connect(&self) -> io::Result<BufReader<TcpStream>> {

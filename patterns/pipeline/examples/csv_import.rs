@@ -2,7 +2,7 @@
 //! reads the file, several parse it, and one writes to the database.
 //!
 //! `cargo run -p pipeline -F database --example csv_import` imports a sample into a temporary
-//! database. To use your own, add a file with the columns region, item and cents, and a URL such as
+//! database. To use your own, add a file with the header `region,item,cents`, and a URL such as
 //! `sqlite:sales.db?mode=rwc` or `postgres://me@server/sales`.
 
 use std::fs::File;
@@ -45,12 +45,17 @@ fn import(file: impl Read + Send + 'static, url: &str) -> Result<i64, Error> {
     let mut database = runtime.block_on(AnyConnection::connect(url))?;
     runtime.block_on(query(CREATE_TABLE).execute(&mut database))?;
 
-    let mut records = Reader::from_reader(file).into_records().peekable();
+    let mut reader = Reader::from_reader(file);
+    let header = reader.headers()?;
+    if header.iter().ne(["region", "item", "cents"]) {
+        return Err("the first line must be `region,item,cents`".into());
+    }
+    let mut records = reader.into_records().peekable();
     let batches = iter::from_fn(move || {
         records.peek()?;
         Some(records.by_ref().take(RECORDS_PER_BATCH).collect::<csv::Result<Vec<_>>>())
     });
-    // This stage has no work but to read its input, on a thread of its own.
+    // This stage only reads ahead, on a separate thread.
     let read = stage(batches, Limits { workers: 1, capacity: 4 }, Ok);
     let parsed = stage(read, Limits::default(), |batch| batch.iter().map(parse).collect());
 

@@ -378,7 +378,7 @@ fn config() -> ConnectionManagerConfig {
 fn new_client(url: &str) -> Result<Client, RedisError> {
     let client = Client::open(url)?;
     if let ConnectionAddr::TcpTls { .. } = client.get_connection_info().addr() {
-        // Left to choose, rustls would panic in a program that also links its other provider, ring.
+        // Without an explicit provider, rustls panics if the program also links the one from `ring`.
         // This has no effect if the program has already installed one.
         let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     }

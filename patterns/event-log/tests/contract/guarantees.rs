@@ -229,7 +229,7 @@ fn read_after_returns_at_most_a_thousand_events() {
 
 /// Writes 100 MB of events and reads them back. Only Linux reports the peak memory use this way.
 #[test]
-#[cfg(target_os = "linux")]
+#[cfg_attr(not(target_os = "linux"), ignore = "reading the memory use needs Linux")]
 fn memory_use_does_not_grow_with_the_log() {
     let folder = tempfile::tempdir().unwrap();
     let log = EventLog::open(folder.path().join("log")).unwrap();
@@ -250,7 +250,6 @@ fn memory_use_does_not_grow_with_the_log() {
 }
 
 /// Returns the most memory that this process has had resident, its "high water mark".
-#[cfg(target_os = "linux")]
 fn peak_memory_kb() -> u32 {
     let status = fs::read_to_string("/proc/self/status").unwrap();
     let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();

@@ -166,12 +166,7 @@ fn cargo_build(package: &str) -> Command {
     let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     cargo.current_dir(repository());
     cargo.args(["build", "--lib", "--message-format=json-render-diagnostics"]);
-    if cfg!(feature = "projects") {
-        // With this feature, both libraries were built along with the runner.
-        cargo.args(["--package=exercises", "--features=projects"]);
-    } else {
-        cargo.args(["--package", package]);
-    }
+    cargo.args(["--package", package]);
     if PROFILE == "release" {
         cargo.arg("--release");
     }

@@ -154,8 +154,10 @@ impl<'a> Judge<'a> {
         let modules = root_code
             .lines()
             .filter_map(|line| line.strip_prefix("#[path = \"../../../")?.strip_suffix("\"]"));
-        let is_listed =
-            |name: &str| self.listed_tests().any(|test| test.rsplit("::").next() == Some(name));
+        let is_listed = |name: &str| {
+            self.listed_tests()
+                .any(|test| test.starts_with(program) && test.ends_with(&format!("::{name}")))
+        };
 
         for file in modules.chain([root.as_str()]) {
             let code = read(&repository().join(file))?;
