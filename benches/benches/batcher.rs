@@ -1,124 +1,113 @@
-//! Compares the batcher's variants with tokio-stream's `chunks_timeout` and a bare channel.
+//! Compares the batcher's variants with each other and with tokio-stream's `chunks_timeout`.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use benches::{Contender, Suite};
+use batcher::{channel, lock};
+use benches::{Group, Load, Run, WORK, time_tasks, work};
+use criterion::{Bencher, BenchmarkId};
+use futures_util::stream::{self, BoxStream};
+use futures_util::{FutureExt, StreamExt};
 use tokio::runtime::Runtime;
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
 
 // The limits of a batch. Only the number of items is low enough to be reached.
-const ITEMS: usize = 1_000;
+const ITEMS: usize = 100;
 const BYTES: usize = 1 << 20;
 const AGE: Duration = Duration::from_secs(1);
 
-pub(crate) fn run(suite: &mut Suite) {
-    items(suite);
+type Batches = BoxStream<'static, Vec<u64>>;
+
+fn main() {
+    let mut run =
+        Run::start("batcher", "time between two items of one producer", benches::criterion());
+    run.group("alone", ALONE, alone);
+    run.sweep("contended", CONTENDED, WORK, contended);
+    run.finish();
 }
 
-/// Runs a load on one variant. This is a macro because the variants share no trait.
-macro_rules! with_variant {
+const ALONE: &str = "One task adds items, and another takes them in batches of 100.";
+
+fn alone(group: &mut Group<'_>) {
+    group.bench_with_input("channel", &Load::ALONE, add_items::<channel::Batcher<_>>);
+    group.bench_with_input("lock", &Load::ALONE, add_items::<lock::Batcher<_>>);
+    group.bench_with_input("tokio-stream", &Load::ALONE, add_items::<mpsc::Sender<_>>);
+}
+
+const CONTENDED: &str =
+    "Four tasks per core work on items and add them, and another takes them in batches of 100.";
+
+fn contended(group: &mut Group<'_>, micros: f64) {
+    let id = |name| BenchmarkId::new(name, micros);
+    let load = Load::contended(micros);
+    group.bench_with_input(id("channel"), &load, add_items::<channel::Batcher<_>>);
+    group.bench_with_input(id("lock"), &load, add_items::<lock::Batcher<_>>);
+    group.bench_with_input(id("tokio-stream"), &load, add_items::<mpsc::Sender<_>>);
+}
+
+fn add_items<B: Batcher>(bencher: &mut Bencher<'_>, load: &Load) {
+    let runtime = Runtime::new().expect("the threads start");
+    let _context = runtime.enter();
+    bencher.iter_custom(|items| {
+        let (batcher, batches) = B::open();
+        let mut tasks =
+            vec![batches.map(|batch| batch.len()).collect::<Vec<_>>().map(Some).boxed()];
+        for batcher in vec![batcher; load.callers] {
+            tasks.push(produce(batcher, items, load.work_time).map(|()| None).boxed());
+        }
+        let timed = time_tasks(&runtime, tasks);
+
+        let sizes = timed.results.iter().flatten().next().expect("the consumer has a result");
+        assert_eq!(sizes.iter().sum::<usize>(), load.callers * items as usize, "an item was lost");
+        assert!(sizes.iter().all(|&size| size <= ITEMS), "a batch was too large");
+        timed.elapsed
+    });
+}
+
+async fn produce(batcher: impl Batcher, items: u64, work_time: Duration) {
+    for item in 0..items {
+        work(work_time);
+        batcher.push(item).await;
+    }
+}
+
+/// What the benchmarks need from a batcher. The batches end when its last clone is dropped.
+trait Batcher: Clone + Send + Sync + 'static {
+    fn open() -> (Self, Batches);
+    fn push(&self, item: u64) -> impl Future<Output = ()> + Send;
+}
+
+macro_rules! impl_batcher {
     ($variant:ident) => {
-        async |load: Load| {
-            let limits = batcher::$variant::Limits { items: ITEMS, bytes: BYTES, age: AGE };
-            let (batcher, mut batches) = batcher::$variant::batcher(limits, |_| size_of::<u64>());
-            for batcher in vec![batcher; load.tasks] {
-                tokio::spawn(async move {
-                    for item in 0..load.items_per_task {
-                        batcher.add(item).await.expect("the consumer is running");
-                    }
+        impl Batcher for $variant::Batcher<u64> {
+            fn open() -> (Self, Batches) {
+                let limits = $variant::Limits { items: ITEMS, bytes: BYTES, age: AGE };
+                let (batcher, batches) = $variant::batcher(limits, |_| size_of::<u64>());
+                let batches = stream::unfold(batches, |mut batches| async {
+                    let batch = batches.next().await?;
+                    Some((batch, batches))
                 });
+                (batcher, batches.boxed())
             }
 
-            let mut received = 0;
-            while let Some(batch) = batches.next().await {
-                received += batch.len();
+            async fn push(&self, item: u64) {
+                self.add(item).await.expect("the consumer is running");
             }
-            received
         }
     };
 }
 
-fn items(suite: &mut Suite) {
-    let about = "tasks add numbers as fast as they can, and another takes them in batches of up \
-                 to 1,000.";
-    let runtime = Runtime::new().expect("failed to build a runtime");
-    let mut scenario = suite.scenario("batcher/items", "tasks", about);
-    for tasks in scenario.with_cores(&[1, 4]) {
-        let contenders = vec![
-            contender("lock", &runtime, tasks, with_variant!(lock)),
-            contender("channel", &runtime, tasks, with_variant!(channel)),
-            #[cfg(feature = "competitors")]
-            contender("chunks_timeout", &runtime, tasks, competitors::with_chunks_timeout),
-            #[cfg(feature = "competitors")]
-            contender("recv_many", &runtime, tasks, competitors::with_recv_many),
-        ];
-        scenario.compare(tasks, contenders);
-    }
-}
+impl_batcher!(channel);
+impl_batcher!(lock);
 
-#[derive(Clone, Copy)]
-struct Load {
-    tasks: usize,
-    items_per_task: usize,
-}
-
-/// Times `run`, which returns the number of items that it received.
-fn contender<'a>(
-    name: &'static str,
-    runtime: &'a Runtime,
-    tasks: usize,
-    run: impl AsyncFn(Load) -> usize + 'a,
-) -> Contender<'a> {
-    Contender::new(name, move |operations| {
-        let load = Load { tasks, items_per_task: (operations as usize).div_ceil(tasks) };
-        let start = Instant::now();
-        let received = runtime.block_on(run(load));
-        assert_eq!(received, load.tasks * load.items_per_task);
-        start.elapsed()
-    })
-}
-
-#[cfg(feature = "competitors")]
-mod competitors {
-    use tokio::sync::mpsc;
-    use tokio_stream::StreamExt;
-    use tokio_stream::wrappers::ReceiverStream;
-
-    use super::{AGE, ITEMS, Load};
-
-    pub(super) async fn with_chunks_timeout(load: Load) -> usize {
-        let items = ReceiverStream::new(spawn_senders(load));
-        let mut batches = Box::pin(items.chunks_timeout(ITEMS, AGE));
-
-        let mut received = 0;
-        while let Some(batch) = batches.next().await {
-            received += batch.len();
-        }
-        received
-    }
-
-    pub(super) async fn with_recv_many(load: Load) -> usize {
-        let mut items = spawn_senders(load);
-        let mut batch = Vec::with_capacity(ITEMS);
-
-        let mut received = 0;
-        loop {
-            batch.clear();
-            match items.recv_many(&mut batch, ITEMS).await {
-                0 => return received,
-                count => received += count,
-            }
-        }
-    }
-
-    fn spawn_senders(load: Load) -> mpsc::Receiver<usize> {
+impl Batcher for mpsc::Sender<u64> {
+    fn open() -> (Self, Batches) {
         let (sender, receiver) = mpsc::channel(ITEMS);
-        for sender in vec![sender; load.tasks] {
-            tokio::spawn(async move {
-                for item in 0..load.items_per_task {
-                    sender.send(item).await.expect("the consumer is running");
-                }
-            });
-        }
-        receiver
+        let items = ReceiverStream::new(receiver);
+        (sender, tokio_stream::StreamExt::chunks_timeout(items, ITEMS, AGE).boxed())
+    }
+
+    async fn push(&self, item: u64) {
+        self.send(item).await.expect("the consumer is running");
     }
 }

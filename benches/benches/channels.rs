@@ -1,217 +1,123 @@
 //! Compares the bounded channels of std and other crates, for the page "Which channel?".
 //!
-//! The channels share no trait, so each contender has its own few lines that send and receive.
+//! One iteration is one message. The channels share no trait, so macros write their benchmarks.
 
-use std::sync::mpsc::sync_channel;
-use std::thread;
-use std::time::Instant;
+use benches::{Group, Run, Sweep, time_tasks, time_threads};
+use criterion::{Bencher, BenchmarkId};
+use futures_util::FutureExt;
+use parking_lot::Mutex;
+use tokio::runtime::Runtime;
 
-use benches::{Contender, Suite};
-use tokio::runtime::Builder;
-use tokio::sync::mpsc;
+const SENDERS: Sweep = Sweep { values: &[1.0, 2.0, 8.0], unit: "senders" };
 
 /// The number of messages that each channel can buffer.
 const CAPACITY: usize = 1_024;
 
-pub(crate) fn run(suite: &mut Suite) {
-    threads(suite);
-    tasks(suite);
+fn main() {
+    let mut run = Run::start("channels", "time per message", benches::criterion());
+    run.sweep("threads", THREADS, SENDERS, threads);
+    run.sweep("tasks", TASKS, SENDERS, tasks);
+    run.finish();
 }
 
-fn threads(suite: &mut Suite) {
-    let about = "time per message when threads send numbers to one receiving thread.";
-    let mut scenario = suite.scenario("channels/threads", "senders", about);
-    for senders in scenario.with_cores(&[1, 4]) {
-        let contenders = vec![
-            on_threads("std", senders, || {
-                let (sender, receiver) = sync_channel(CAPACITY);
-                (move |number: u64| sender.send(number).unwrap(), move || receiver.recv().is_ok())
-            }),
-            on_threads("crossbeam", senders, || {
-                let (sender, receiver) = crossbeam_channel::bounded(CAPACITY);
-                (move |number: u64| sender.send(number).unwrap(), move || receiver.recv().is_ok())
-            }),
-            on_threads("flume", senders, || {
-                let (sender, receiver) = flume::bounded(CAPACITY);
-                (move |number: u64| sender.send(number).unwrap(), move || receiver.recv().is_ok())
-            }),
-            on_threads("kanal", senders, || {
-                let (sender, receiver) = kanal::bounded(CAPACITY);
-                (move |number: u64| sender.send(number).unwrap(), move || receiver.recv().is_ok())
-            }),
-            on_threads("crossfire", senders, || {
-                let (sender, receiver) = crossfire::mpsc::bounded_blocking(CAPACITY);
-                (move |number: u64| sender.send(number).unwrap(), move || receiver.recv().is_ok())
-            }),
-        ];
-        scenario.compare(senders, contenders);
-    }
-}
-
-/// Times the channel that `open` creates. It returns one function that sends a number, and one that
-/// receives a number and returns `false` once the channel is closed.
-fn on_threads<S, R>(
-    name: &'static str,
-    senders: usize,
-    open: impl Fn() -> (S, R) + 'static,
-) -> Contender<'static>
-where
-    S: Fn(u64) + Clone + Send + 'static,
-    R: Fn() -> bool + 'static,
-{
-    Contender::new(name, move |messages| {
-        let load = Load { senders, messages };
-        let start = Instant::now();
-        let (send, receive) = open();
-        thread::scope(|scope| {
-            for share in load.shares() {
-                let send = send.clone();
-                scope.spawn(move || {
-                    for number in 0..share {
-                        send(number);
+/// Returns the benchmark of the blocking channel that the function `$open` creates.
+macro_rules! on_threads {
+    ($open:path) => {
+        |bencher: &mut Bencher<'_>, &senders: &usize| {
+            bencher.iter_custom(|messages| {
+                let (sender, receiver) = $open(CAPACITY);
+                // Not every receiver is `Sync`. The last thread locks it once, and keeps it.
+                let receiver = Mutex::new(receiver);
+                let timed = time_threads(senders + 1, |index| {
+                    let mut sum = 0;
+                    if index < senders {
+                        for number in share(messages, index, senders) {
+                            sender.send(number).expect("the channel is open");
+                        }
+                    } else {
+                        let receiver = receiver.lock();
+                        for _ in 0..messages {
+                            sum += receiver.recv().expect("the channel is open");
+                        }
                     }
+                    sum
                 });
-            }
-            // This owns a sender, which would keep the channel open.
-            drop(send);
-
-            let mut received = 0;
-            while receive() {
-                received += 1;
-            }
-            assert_eq!(received, messages);
-        });
-        start.elapsed()
-    })
-}
-
-fn tasks(suite: &mut Suite) {
-    let about = "time per message when tasks send numbers to one receiving task, on a runtime \
-                 with two threads.";
-    let mut scenario = suite.scenario("channels/tasks", "senders", about);
-    for senders in scenario.with_cores(&[1, 4]) {
-        let contenders = vec![
-            in_tasks("tokio", senders, with_tokio),
-            in_tasks("flume", senders, with_flume),
-            in_tasks("kanal", senders, with_kanal),
-            in_tasks("crossfire", senders, with_crossfire),
-        ];
-        scenario.compare(senders, contenders);
-    }
-}
-
-/// Times `transfer`, which sends the load through a channel and returns how many messages arrived.
-fn in_tasks(
-    name: &'static str,
-    senders: usize,
-    transfer: impl AsyncFn(Load) -> u64 + 'static,
-) -> Contender<'static> {
-    Contender::new(name, move |messages| {
-        let runtime = Builder::new_multi_thread().worker_threads(2).build().unwrap();
-        runtime.block_on(async {
-            let start = Instant::now();
-            let received = transfer(Load { senders, messages }).await;
-            assert_eq!(received, messages);
-            start.elapsed()
-        })
-    })
-}
-
-async fn with_tokio(load: Load) -> u64 {
-    let (sender, mut receiver) = mpsc::channel(CAPACITY);
-    spawn_senders(load, move |share: u64| async move {
-        for number in 0..share {
-            sender.send(number).await.unwrap();
+                assert_all_arrived(&timed.results, messages);
+                timed.elapsed
+            });
         }
-    });
-
-    let consumer = tokio::spawn(async move {
-        let mut received = 0;
-        while receiver.recv().await.is_some() {
-            received += 1;
-        }
-        received
-    });
-    consumer.await.unwrap()
+    };
 }
 
-async fn with_flume(load: Load) -> u64 {
-    let (sender, receiver) = flume::bounded(CAPACITY);
-    spawn_senders(load, move |share: u64| async move {
-        for number in 0..share {
-            sender.send_async(number).await.unwrap();
-        }
-    });
+const THREADS: &str = "Threads send numbers to one receiving thread, as fast as they can.";
 
-    let consumer = tokio::spawn(async move {
-        let mut received = 0;
-        while receiver.recv_async().await.is_ok() {
-            received += 1;
-        }
-        received
-    });
-    consumer.await.unwrap()
+fn threads(group: &mut Group<'_>, senders: f64) {
+    let id = |name| BenchmarkId::new(name, senders);
+    let count = senders as usize;
+    group.bench_with_input(id("std"), &count, on_threads!(std::sync::mpsc::sync_channel));
+    group.bench_with_input(id("crossbeam"), &count, on_threads!(crossbeam_channel::bounded));
+    group.bench_with_input(id("flume"), &count, on_threads!(flume::bounded));
+    group.bench_with_input(id("kanal"), &count, on_threads!(kanal::bounded));
+    group.bench_with_input(id("crossfire"), &count, on_threads!(crossfire::mpsc::bounded_blocking));
 }
 
-async fn with_kanal(load: Load) -> u64 {
-    let (sender, receiver) = kanal::bounded_async(CAPACITY);
-    spawn_senders(load, move |share: u64| async move {
-        for number in 0..share {
-            sender.send(number).await.unwrap();
-        }
-    });
+/// Returns the benchmark of an async channel, given the names of its two methods.
+macro_rules! in_tasks {
+    ($open:path, $send:ident, $recv:ident) => {
+        |bencher: &mut Bencher<'_>, &senders: &usize| {
+            let runtime = Runtime::new().expect("the threads start");
+            bencher.iter_custom(|messages| {
+                #[allow(unused_mut, reason = "only tokio's receiver has to be mutable")]
+                let (sender, mut receiver) = $open(CAPACITY);
+                let mut tasks = Vec::new();
+                for index in 0..senders {
+                    let sender = sender.clone();
+                    let send = async move {
+                        for number in share(messages, index, senders) {
+                            sender.$send(number).await.expect("the channel is open");
+                        }
+                        0
+                    };
+                    tasks.push(send.boxed());
+                }
+                let receive = async move {
+                    let mut sum = 0;
+                    for _ in 0..messages {
+                        sum += receiver.$recv().await.expect("the channel is open");
+                    }
+                    sum
+                };
+                tasks.push(receive.boxed());
 
-    let consumer = tokio::spawn(async move {
-        let mut received = 0;
-        while receiver.recv().await.is_ok() {
-            received += 1;
+                let timed = time_tasks(&runtime, tasks);
+                assert_all_arrived(&timed.results, messages);
+                timed.elapsed
+            });
         }
-        received
-    });
-    consumer.await.unwrap()
+    };
 }
 
-async fn with_crossfire(load: Load) -> u64 {
-    let (sender, receiver) = crossfire::mpsc::bounded_async(CAPACITY);
-    spawn_senders(load, move |share: u64| async move {
-        for number in 0..share {
-            sender.send(number).await.unwrap();
-        }
-    });
+const TASKS: &str = "Tasks send numbers to one receiving task, as fast as they can.";
 
-    let consumer = tokio::spawn(async move {
-        let mut received = 0;
-        while receiver.recv().await.is_ok() {
-            received += 1;
-        }
-        received
-    });
-    consumer.await.unwrap()
+fn tasks(group: &mut Group<'_>, senders: f64) {
+    let id = |name| BenchmarkId::new(name, senders);
+    let count = senders as usize;
+    group.bench_with_input(id("tokio"), &count, in_tasks!(tokio::sync::mpsc::channel, send, recv));
+    group.bench_with_input(id("flume"), &count, in_tasks!(flume::bounded, send_async, recv_async));
+    group.bench_with_input(id("kanal"), &count, in_tasks!(kanal::bounded_async, send, recv));
+    group.bench_with_input(
+        id("crossfire"),
+        &count,
+        in_tasks!(crossfire::mpsc::bounded_async, send, recv),
+    );
 }
 
-/// Spawns a clone of `send_share` for each sender. The channel closes when the last one finishes.
-fn spawn_senders<F>(load: Load, send_share: impl FnOnce(u64) -> F + Clone)
-where
-    F: Future<Output = ()> + Send + 'static,
-{
-    for share in load.shares() {
-        let send_share = send_share.clone();
-        tokio::spawn(send_share(share));
-    }
-    drop(send_share);
+/// Returns the numbers that the sender with this index sends.
+fn share(messages: u64, index: usize, senders: usize) -> impl Iterator<Item = u64> {
+    (1 + index as u64..=messages).step_by(senders)
 }
 
-/// The messages of one sample, and the number of threads or tasks that send them.
-#[derive(Clone, Copy)]
-struct Load {
-    senders: usize,
-    messages: u64,
-}
-
-impl Load {
-    /// Returns how many messages each sender sends. The shares add up exactly.
-    fn shares(self) -> impl Iterator<Item = u64> {
-        let senders = self.senders as u64;
-        (0..senders).map(move |index| (self.messages + index) / senders)
-    }
+/// Checks the sums of what each thread or task has received, which is zero for a sender.
+fn assert_all_arrived(sums: &[u64], messages: u64) {
+    assert_eq!(sums.iter().sum::<u64>(), (1..=messages).sum::<u64>(), "a wrong message arrived");
 }

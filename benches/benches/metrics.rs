@@ -1,50 +1,43 @@
 //! Measures the cost of false sharing, which the metrics recipe's `fast.rs` avoids.
 
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
-use std::time::Duration;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use benches::{Contender, Suite, race};
+use benches::{Group, Run, Sweep, time_threads};
+use criterion::{Bencher, BenchmarkId};
 
-const THREADS: usize = 2;
+const DISTANCE: Sweep = Sweep { values: &[8.0, 16.0, 32.0, 64.0, 128.0], unit: "bytes apart" };
 
-/// How long the threads run for one sample.
-const SAMPLE_TIME: Duration = Duration::from_millis(20);
-
-/// The number of calls between two checks for the end of a sample.
-const BATCH_SIZE: u64 = 100;
-
-pub(crate) fn run(suite: &mut Suite) {
-    false_sharing(suite);
+fn main() {
+    let mut run = Run::start("metrics", "time per update", benches::criterion());
+    run.sweep("contended", CONTENDED, DISTANCE, contended);
+    run.finish();
 }
 
-fn false_sharing(suite: &mut Suite) {
-    let about = "each thread updates its own counter, and only counters that are 8 bytes apart \
-                 share a cache line of 64 bytes.";
-    let contenders = vec![
-        counters_apart("8 bytes apart", 8),
-        counters_apart("64 bytes apart", 64),
-        counters_apart("128 bytes apart", 128),
-    ];
-    suite.scenario("metrics/lines", "threads", about).compare(THREADS, contenders);
+const CONTENDED: &str = "Two threads each add to a counter of their own.";
+
+fn contended(group: &mut Group<'_>, bytes: f64) {
+    let id = BenchmarkId::new("atomic", bytes);
+    group.bench_function(id, |bencher| update(bencher, bytes as usize));
 }
 
-/// Times threads whose counters are this many `bytes` apart.
-fn counters_apart(name: &'static str, bytes: usize) -> Contender<'static> {
-    #[repr(align(128))]
-    struct Counters([AtomicU64; 32]);
-    let counters = Counters([const { AtomicU64::new(0) }; 32]);
+/// Counters whose first is at the start of a cache line.
+#[derive(Default)]
+#[repr(align(128))]
+struct Counters([AtomicU64; 32]);
 
-    Contender::new(name, move |operations| {
-        let threads_started = AtomicUsize::new(0);
-        let result = race(THREADS, SAMPLE_TIME, |caller| {
-            let thread = threads_started.fetch_add(1, Relaxed);
-            let counter = &counters.0[thread * bytes / size_of::<AtomicU64>()];
-            while caller.next_calls(BATCH_SIZE) {
-                for _ in 0..BATCH_SIZE {
-                    counter.fetch_add(1, Relaxed);
-                }
+fn update(bencher: &mut Bencher<'_>, bytes_apart: usize) {
+    bencher.iter_custom(|updates| {
+        let memory = Counters::default();
+        let counters = [&memory.0[0], &memory.0[bytes_apart / size_of::<AtomicU64>()]];
+        let timed = time_threads(counters.len(), |index| {
+            let counter = counters[index];
+            for _ in 0..updates {
+                counter.fetch_add(1, Relaxed);
             }
         });
-        result.time_of(operations)
-    })
+        for counter in counters {
+            assert_eq!(counter.load(Relaxed), updates, "the threads shared a counter");
+        }
+        timed.elapsed
+    });
 }

@@ -1,157 +1,107 @@
-//! Compares the pipeline's variants with stages built by hand on the channels of other crates.
+//! Compares the pipeline's variants with each other, with plain crossbeam channels and with a loop.
+//!
+//! One iteration is one item, and the load's number of callers is the number of workers.
 
-use std::time::{Duration, Instant};
+use std::hint::black_box;
+use std::sync::{Arc, OnceLock};
+use std::thread;
+use std::time::Instant;
 
-use benches::{Contender, Suite};
-use pipeline::lock::Limits;
+use benches::{Group, Load, Run, WORK, cores, work};
+use criterion::{Bencher, BenchmarkId};
+use crossbeam_channel::bounded;
+use pipeline::{channel, lock};
 
-type Numbers = Box<dyn Iterator<Item = u64> + Send>;
+type Items = Box<dyn Iterator<Item = u64> + Send>;
 
-pub(crate) fn run(suite: &mut Suite) {
-    handoff(suite);
-    work(suite);
+fn main() {
+    let mut run = Run::start("pipeline", "time per item", benches::criterion());
+    run.group("alone", ALONE, alone);
+    run.sweep("contended", CONTENDED, WORK, contended);
+    run.finish();
 }
 
-fn handoff(suite: &mut Suite) {
-    let about = "a number passes through a stage with one worker, which adds one to it; the default \
-                 capacity is 8 per worker.";
-    let mut scenario = suite.scenario("pipeline/handoff", "slots", about);
-    for capacity in [Limits::with_workers(1).capacity, 1_024] {
-        let contender = |name, start_stage: fn(Numbers, Limits) -> Numbers| {
-            Contender::new(name, move |count| {
-                let results = start_stage(numbers(count), Limits { workers: 1, capacity });
-                measure(results, count, add_one)
-            })
-        };
-        let contenders = vec![
-            contender("lock", |input, limits| lock(input, limits, add_one)),
-            contender("channel", |input, limits| channel(input, limits, add_one)),
-            #[cfg(feature = "competitors")]
-            contender("crossfire", competitors::crossfire_add_one),
-            #[cfg(feature = "competitors")]
-            contender("crossbeam", competitors::crossbeam_add_one),
-        ];
-        scenario.compare(capacity, contenders);
-    }
+const ALONE: &str = "Items pass through a stage whose one worker does nothing to them.";
+
+fn alone(group: &mut Group<'_>) {
+    let load = Load::ALONE;
+    group.bench_function("channel", |bencher| pass_items(bencher, load, with_channel));
+    group.bench_function("lock", |bencher| pass_items(bencher, load, with_lock));
+    group.bench_function("crossbeam", |bencher| pass_items(bencher, load, with_crossbeam));
+    group.bench_function("loop", |bencher| pass_items(bencher, load, with_loop));
 }
 
-fn work(suite: &mut Suite) {
-    let about = "the workers spend about a microsecond on each number, at the default capacity, and \
-                 the results must stay in order.";
-    let mut scenario = suite.scenario("pipeline/work", "workers", about);
-    for workers in scenario.with_cores(&[1]) {
-        let contender = |name, start_stage: fn(Numbers, Limits) -> Numbers| {
-            Contender::new(name, move |count| {
-                let results = start_stage(numbers(count), Limits::with_workers(workers));
-                measure(results, count, compute)
-            })
-        };
-        let contenders = vec![
-            contender("lock", |input, limits| lock(input, limits, compute)),
-            contender("channel", |input, limits| channel(input, limits, compute)),
-            #[cfg(feature = "competitors")]
-            contender("crossbeam", competitors::crossbeam_compute),
-        ];
-        scenario.compare(workers, contenders);
-    }
+const CONTENDED: &str = "Items pass through a stage with one worker per core, and stay in order.";
+
+fn contended(group: &mut Group<'_>, micros: f64) {
+    let id = |name| BenchmarkId::new(name, micros);
+    let load = Load { callers: cores(), ..Load::contended(micros) };
+    group.bench_function(id("channel"), |bencher| pass_items(bencher, load, with_channel));
+    group.bench_function(id("lock"), |bencher| pass_items(bencher, load, with_lock));
+    group.bench_function(id("crossbeam"), |bencher| pass_items(bencher, load, with_crossbeam));
+    group.bench_function(id("loop"), |bencher| pass_items(bencher, load, with_loop));
 }
 
-fn lock(input: Numbers, limits: Limits, work: fn(u64) -> u64) -> Numbers {
-    Box::new(pipeline::lock::map(input, limits, work))
+fn pass_items(bencher: &mut Bencher<'_>, load: Load, start_stage: fn(Items, Load) -> Items) {
+    bencher.iter_custom(|items| {
+        // The input blocks until the stage's threads have been spawned and the clock has started.
+        let clock = Arc::new(OnceLock::new());
+        let gate = Arc::clone(&clock);
+        let input = (0..items).inspect(move |_| _ = gate.wait());
+        let mut results = start_stage(Box::new(input), load);
+
+        let start = clock.get_or_init(Instant::now);
+        let is_complete = results.by_ref().eq(0..items);
+        let elapsed = start.elapsed();
+
+        assert!(is_complete, "a result is missing or misplaced");
+        elapsed
+    });
 }
 
-fn channel(input: Numbers, Limits { workers, capacity }: Limits, work: fn(u64) -> u64) -> Numbers {
-    let limits = pipeline::channel::Limits { workers, capacity };
-    Box::new(pipeline::channel::map(input, limits, work))
+fn process(item: u64, load: Load) -> u64 {
+    work(load.work_time);
+    black_box(item)
 }
 
-fn add_one(number: u64) -> u64 {
-    number + 1
+fn with_channel(input: Items, load: Load) -> Items {
+    let limits = channel::Limits::with_workers(load.callers);
+    Box::new(channel::map(input, limits, move |item| process(item, load)))
 }
 
-/// Does about a microsecond of arithmetic, in which each step depends on the previous one.
-fn compute(number: u64) -> u64 {
-    (0..600).fold(number, |word, _| (word ^ (word >> 33)).wrapping_mul(0xff51_afd7_ed55_8ccd))
+fn with_lock(input: Items, load: Load) -> Items {
+    let limits = lock::Limits::with_workers(load.callers);
+    Box::new(lock::map(input, limits, move |item| process(item, load)))
 }
 
-fn numbers(count: u64) -> Numbers {
-    Box::new(0..=count)
-}
-
-/// Measures from the first result, by which time all threads are running, to the last.
-fn measure(mut results: Numbers, count: u64, expected: impl Fn(u64) -> u64) -> Duration {
-    assert_eq!(results.next(), Some(expected(0)));
-
-    let start = Instant::now();
-    let mut received = 0;
-    let mut last = 0;
-    for result in results {
-        received += 1;
-        last = result;
-    }
-    let elapsed = start.elapsed();
-
-    assert_eq!(received, count);
-    assert_eq!(last, expected(count));
-    elapsed
-}
-
-#[cfg(feature = "competitors")]
-mod competitors {
-    use std::collections::BTreeMap;
-    use std::{iter, thread};
-
-    use super::{Limits, Numbers, add_one, compute};
-
-    pub(super) fn crossfire_add_one(input: Numbers, limits: Limits) -> Numbers {
-        let (sender, receiver) = crossfire::spsc::bounded_blocking(limits.capacity);
+/// Deals the items to the workers in turn, and collects the results in the same order.
+///
+/// Unlike in the recipe, an idle worker cannot take over the items that wait behind a slow one.
+fn with_crossbeam(input: Items, load: Load) -> Items {
+    // A worker and its two channels together hold as many items as the recipe allows per worker.
+    let half = lock::Limits::with_workers(1).capacity / 2;
+    let mut inputs = Vec::new();
+    let mut outputs = Vec::new();
+    for _ in 0..load.callers {
+        let (item_sender, items) = bounded(half - 1);
+        let (result_sender, results) = bounded(half);
+        inputs.push(item_sender);
+        outputs.push(results);
         thread::spawn(move || {
-            for number in input {
-                sender.send(add_one(number)).unwrap();
+            for item in items {
+                result_sender.send(process(item, load)).expect("the consumer takes every result");
             }
         });
-        Box::new(iter::from_fn(move || receiver.recv().ok()))
     }
-
-    pub(super) fn crossbeam_add_one(input: Numbers, limits: Limits) -> Numbers {
-        let (sender, receiver) = crossbeam_channel::bounded(limits.capacity);
-        thread::spawn(move || {
-            for number in input {
-                sender.send(add_one(number)).unwrap();
-            }
-        });
-        Box::new(receiver.into_iter())
-    }
-
-    /// Puts the workers between two channels, and lets the consumer restore the order.
-    pub(super) fn crossbeam_compute(input: Numbers, limits: Limits) -> Numbers {
-        let (job_sender, jobs) = crossbeam_channel::bounded(limits.capacity);
-        let (result_sender, results) = crossbeam_channel::bounded(limits.capacity);
-        thread::spawn(move || {
-            for job in input.enumerate() {
-                job_sender.send(job).unwrap();
-            }
-        });
-        for _ in 0..limits.workers {
-            let jobs = jobs.clone();
-            let result_sender = result_sender.clone();
-            thread::spawn(move || {
-                for (index, number) in jobs {
-                    result_sender.send((index, compute(number))).unwrap();
-                }
-            });
+    thread::spawn(move || {
+        for (item, worker) in input.zip(inputs.iter().cycle()) {
+            worker.send(item).expect("the worker is running");
         }
+    });
+    Box::new((0..load.callers).cycle().map_while(move |worker| outputs[worker].recv().ok()))
+}
 
-        let mut out_of_order = BTreeMap::new();
-        let mut next_index = 0;
-        Box::new(iter::from_fn(move || {
-            while !out_of_order.contains_key(&next_index) {
-                let (index, result) = results.recv().ok()?;
-                out_of_order.insert(index, result);
-            }
-            let result = out_of_order.remove(&next_index);
-            next_index += 1;
-            result
-        }))
-    }
+/// Does the work in the consumer's thread, which shows from when on a stage pays off at all.
+fn with_loop(input: Items, load: Load) -> Items {
+    Box::new(input.map(move |item| process(item, load)))
 }

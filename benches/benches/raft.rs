@@ -1,109 +1,147 @@
-//! Compares the two variants. Each runs three nodes in one process, with logs in memory.
+//! Compares Raft's variants. Three nodes in one process replicate a counter.
+//!
+//! The sweep is over the time that a save takes. The channel variant saves all queued commands at
+//! once and the lock variant saves each one separately, so `contended` mostly measures batching.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::time::Duration;
+use std::cell::LazyCell;
+use std::sync::{Arc, RwLock};
+use std::time::{Duration, Instant};
+use std::{mem, thread};
 
-use benches::{Caller, Contender, Suite, race};
-use parking_lot::RwLock;
+use benches::{Group, Run, SAVE, time_threads};
+use criterion::{Bencher, BenchmarkId};
+use raft::{Config, Message, NodeId, ProposeError, channel, lock};
 
-type Command = [u8; 64];
+/// The clients mostly wait for the disk, so their number does not follow that of the cores.
+const CLIENTS: usize = 8;
 
-const COMMAND: Command = [7; 64];
+const LEADER: NodeId = 0;
+const TIMEOUT: Duration = Duration::from_mins(1);
 
-/// After this time, a client tries the next node.
-const PROPOSAL_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// How long the clients run for one sample.
-const SAMPLE_TIME: Duration = Duration::from_millis(50);
-
-pub(crate) fn run(suite: &mut Suite) {
-    agree(suite);
+fn main() {
+    let mut run = Run::start("raft", "time per command", benches::criterion_for_slow_calls());
+    run.group("alone", ALONE, alone);
+    run.sweep("contended", CONTENDED, SAVE, contended);
+    run.finish();
 }
 
-fn config(id: raft::NodeId) -> raft::Config {
-    raft::Config {
-        id,
-        cluster: vec![0, 1, 2],
-        heartbeat_interval: Duration::from_millis(15),
-        election_timeout: Duration::from_millis(150),
+const ALONE: &str = "One client commits commands on three nodes, whose saves take no time.";
+
+fn alone(group: &mut Group<'_>) {
+    group.bench_function("channel", commit::<channel::Node<_, _>>(1, Duration::ZERO));
+    group.bench_function("lock", commit::<lock::Node<_, _>>(1, Duration::ZERO));
+}
+
+const CONTENDED: &str =
+    "Eight clients commit commands on three nodes, which save to simulated disks.";
+
+fn contended(group: &mut Group<'_>, millis: f64) {
+    let id = |name| BenchmarkId::new(name, millis);
+    let save_time = Duration::from_secs_f64(millis / 1e3);
+    group.bench_function(id("channel"), commit::<channel::Node<_, _>>(CLIENTS, save_time));
+    group.bench_function(id("lock"), commit::<lock::Node<_, _>>(CLIENTS, save_time));
+}
+
+/// Each client adds one to the counter, and waits until the leader has applied that command.
+fn commit<N: Node>(clients: usize, save_time: Duration) -> impl FnMut(&mut Bencher<'_>) {
+    // All samples share one cluster, which starts only if the benchmark is selected.
+    let cluster = LazyCell::new(move || Cluster::<N>::start(save_time));
+    let mut proposed = 0;
+    move |bencher| {
+        let cluster = LazyCell::force(&cluster);
+        bencher.iter_custom(|calls| {
+            proposed += clients as u64 * calls;
+            let client = |_| {
+                for _ in 0..calls {
+                    cluster.add(1).expect("the leader does not change");
+                }
+            };
+            time_threads(clients, client).elapsed
+        });
+        assert_eq!(cluster.add(0), Ok(proposed), "a command was lost or applied twice");
     }
 }
 
-/// Three nodes that stop when the cluster is dropped.
+/// The nodes, indexed by their IDs. Each node uses this list to deliver its messages.
+type Nodes<N> = Arc<RwLock<Vec<N>>>;
+
 struct Cluster<N> {
-    nodes: Arc<[RwLock<Option<N>>; 3]>,
+    nodes: Nodes<N>,
+}
+
+impl<N: Node> Cluster<N> {
+    fn start(save_time: Duration) -> Self {
+        let nodes = Nodes::default();
+        for id in 0..3 {
+            let node = N::launch(config(id), save_time, Arc::clone(&nodes));
+            nodes.write().unwrap().push(node);
+        }
+        let cluster = Self { nodes };
+        // Wait for the election. Adding zero only reads the counter.
+        let start = Instant::now();
+        while let Err(ProposeError::NotLeader { .. }) = cluster.add(0) {
+            assert!(start.elapsed() < TIMEOUT, "no leader was elected");
+            thread::yield_now();
+        }
+        cluster
+    }
+
+    fn add(&self, amount: u64) -> Result<u64, ProposeError> {
+        self.nodes.read().unwrap()[LEADER as usize].add(amount)
+    }
 }
 
 impl<N> Drop for Cluster<N> {
     fn drop(&mut self) {
-        // Every node holds a clone of the `Arc`, so dropping ours would stop none of them.
-        for slot in self.nodes.iter() {
-            // Dropping a node joins its threads, so the lock is released first.
-            let node = slot.write().take();
-            drop(node);
-        }
+        // Dropping a node joins its threads, which read the list, so the lock is released first.
+        let nodes = mem::take(&mut *self.nodes.write().unwrap());
+        drop(nodes);
     }
 }
 
-/// Starts a cluster, and returns a closure that owns it and commits one command. This is a macro
-/// because the variants share no trait.
-macro_rules! start_cluster {
-    ($variant:ident) => {{
-        use raft::$variant::Node;
+fn config(id: NodeId) -> Config {
+    Config {
+        id,
+        cluster: vec![0, 1, 2],
+        heartbeat_interval: Duration::from_millis(15),
+        // Only one node times out, so that no second election disturbs the measurement.
+        election_timeout: if id == LEADER { Duration::from_millis(150) } else { TIMEOUT },
+    }
+}
 
-        let cluster = Cluster::<Node<Command, ()>> { nodes: Arc::default() };
-        for id in 0..3 {
-            let peers = Arc::clone(&cluster.nodes);
-            let send = move |message: raft::Message<Command>| {
-                if let Some(peer) = &*peers[message.to as usize].read() {
-                    peer.receive(message);
-                }
-            };
-            // Nothing is saved and nothing is applied, so `drop` serves as both callbacks.
-            let node = Node::start(config(id), Vec::new(), drop, send, drop);
-            *cluster.nodes[id as usize].write() = Some(node);
-        }
+/// What the benchmarks need from a node.
+trait Node: Sized + Send + Sync {
+    fn launch(config: Config, save_time: Duration, peers: Nodes<Self>) -> Self;
 
-        let likely_leader = AtomicUsize::new(0);
-        move || loop {
-            let id = likely_leader.load(Relaxed);
-            let slot = cluster.nodes[id].read();
-            let node = slot.as_ref().expect("the node is running");
-            let result = node.propose(COMMAND, PROPOSAL_TIMEOUT);
-            if result.is_ok() {
-                return;
+    /// Adds `amount` to the counter, and returns the new total.
+    fn add(&self, amount: u64) -> Result<u64, ProposeError>;
+}
+
+macro_rules! impl_node {
+    ($variant:ident) => {
+        impl Node for $variant::Node<u64, u64> {
+            fn launch(config: Config, save_time: Duration, peers: Nodes<Self>) -> Self {
+                #[expect(clippy::disallowed_methods, reason = "the sleep simulates a disk")]
+                let save = move |_change| thread::sleep(save_time);
+                let send = move |message: Message<u64>| {
+                    if let Some(peer) = peers.read().unwrap().get(message.to as usize) {
+                        peer.receive(message);
+                    }
+                };
+                let mut total = 0;
+                let apply = move |amount| {
+                    total += amount;
+                    total
+                };
+                Self::start(config, Vec::new(), save, send, apply)
             }
-            likely_leader.store((id + 1) % 3, Relaxed);
-        }
-    }};
-}
 
-/// Measures `count` threads that each commit one command after another.
-fn clients(count: usize, commit: impl Fn() + Sync) -> impl Fn(u64) -> Duration {
-    move |commands| {
-        let client = |caller: &mut Caller| {
-            while caller.next_call() {
-                commit();
+            fn add(&self, amount: u64) -> Result<u64, ProposeError> {
+                self.propose(amount, TIMEOUT)
             }
-        };
-        race(count, SAMPLE_TIME, client).time_of(commands)
-    }
+        }
+    };
 }
 
-fn agree(suite: &mut Suite) {
-    let about = "each client proposes a command and waits until it is applied.";
-    let channel = start_cluster!(channel);
-    let lock = start_cluster!(lock);
-
-    let mut scenario = suite
-        .scenario("raft/agree", "clients", about)
-        .note("this compares one thread per node (channel) with four (lock).");
-    for count in scenario.with_cores(&[1, 64]) {
-        let contenders = vec![
-            Contender::new("channel", clients(count, &channel)),
-            Contender::new("lock", clients(count, &lock)),
-        ];
-        scenario.compare(count, contenders);
-    }
-}
+impl_node!(channel);
+impl_node!(lock);

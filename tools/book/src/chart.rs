@@ -1,8 +1,7 @@
-//! Draws a recipe's measurements as horizontal bars, and has the parts that all charts share.
-
-use bench_results::format_time;
-
-use crate::record::Runs;
+//! The parts that all SVG charts share.
+//!
+//! Colors are CSS classes. For example, `cb-c1` is the blue fill of locks, `cb-c2` is the orange
+//! fill of channels, and the `cb-s-` classes color strokes.
 
 /// A phone shows a chart of this width without shrinking it.
 pub(crate) const WIDTH: f64 = 360.0;
@@ -16,50 +15,37 @@ const STYLE: &str = "\
 svg { --ink: #1f2328; --soft: #59636e; --muted: #8c959f; --grid: #d1d9e0; --c1: #0969da; --c2: #bc4c00; --c3: #1a7f37; --c4: #8250df }
 @media (prefers-color-scheme: dark) { svg { --ink: #e6edf3; --soft: #9aa5b1; --muted: #6e7681; --grid: #4a525c; --c1: #4493f8; --c2: #f0883e; --c3: #3fb950; --c4: #d2a8ff } }
 .cb-ink { fill: var(--ink) } .cb-soft { fill: var(--soft) } .cb-muted { fill: var(--muted) } .cb-c1 { fill: var(--c1) } .cb-c2 { fill: var(--c2) }
-.cb-s-ink { stroke: var(--ink) } .cb-s-grid { stroke: var(--grid) } .cb-s-c1 { stroke: var(--c1) } .cb-s-c2 { stroke: var(--c2) } .cb-s-c3 { stroke: var(--c3) } .cb-s-c4 { stroke: var(--c4) }
+.cb-s-ink { stroke: var(--ink) } .cb-s-soft { stroke: var(--soft) } .cb-s-grid { stroke: var(--grid) } .cb-s-c1 { stroke: var(--c1) } .cb-s-c2 { stroke: var(--c2) } .cb-s-c3 { stroke: var(--c3) } .cb-s-c4 { stroke: var(--c4) }
 </style>
 ";
 
-/// The space between the text and the left and right edges.
-const MARGIN: f64 = 4.0;
+/// The SVG attributes of a grid line.
+pub(crate) const GRID: &str = "class=\"cb-s-grid\" stroke-width=\"0.5\"";
 
-/// The space that the title takes at the top.
-const TITLE_HEIGHT: f64 = 26.0;
+/// The space to the left of all text.
+pub(crate) const MARGIN: f64 = 4.0;
 
-const ROW_HEIGHT: f64 = 18.0;
-const SPACE_ABOVE_HEADING: f64 = 4.0;
-const SPACE_BELOW_BARS: f64 = 10.0;
+/// Text looks centered on a line if its baseline is this far below it.
+pub(crate) const BASELINE_OFFSET: f64 = 4.0;
 
-// The bars lie between the names and the times.
-const BAR_LEFT: f64 = 122.0;
-const BAR_HEIGHT: f64 = 10.0;
-const LONGEST_BAR: f64 = 170.0;
+/// The height of a line of text in a legend or a list.
+pub(crate) const ROW_HEIGHT: f64 = 17.0;
 
-/// Draws a bar for each contender in each of a recipe's workloads. Other crates are gray.
-pub(crate) fn svg(workloads: &[Runs], is_ours: impl Fn(&str) -> bool) -> String {
-    let mut bars = String::new();
-    let mut y = TITLE_HEIGHT;
-    for runs in workloads {
-        y += ROW_HEIGHT + SPACE_ABOVE_HEADING;
-        let heading = format!("<tspan font-weight=\"bold\">{}</tspan>", runs.workload());
-        bars += &text(MARGIN, y, "start", "cb-ink", &heading);
+/// Maps values to coordinates on a logarithmic axis.
+#[derive(Clone, Copy)]
+pub(crate) struct Axis {
+    pub(crate) lowest: f64,
+    pub(crate) highest: f64,
+    pub(crate) start: f64,
+    pub(crate) end: f64,
+}
 
-        let times = runs.times();
-        let slowest = times.iter().map(|(_, time)| *time).fold(0.0, f64::max);
-        for (contender, time) in times {
-            y += ROW_HEIGHT;
-            let color = match contender {
-                "channel" => "cb-c2",
-                contender if is_ours(contender) => "cb-c1",
-                _ => "cb-muted",
-            };
-            bars += &text(MARGIN, y, "start", "cb-ink", contender);
-            bars += &bar(y, time / slowest, color);
-            bars += &text(WIDTH - MARGIN, y, "end", "cb-ink", &format_time(time));
-        }
+impl Axis {
+    /// Returns the coordinate of a value.
+    pub(crate) fn at(self, value: f64) -> f64 {
+        let fraction = (value / self.lowest).ln() / (self.highest / self.lowest).ln();
+        self.start + fraction * (self.end - self.start)
     }
-    let recipe = workloads[0].recipe();
-    document(&format!("{recipe}: time per operation"), y + SPACE_BELOW_BARS, &bars)
 }
 
 /// Draws text with its baseline at `y`. `anchor` says which part of it is at `x`.
@@ -80,10 +66,37 @@ pub(crate) fn document(title: &str, height: f64, elements: &str) -> String {
     )
 }
 
-/// Draws a bar that is `fraction` as long as the longest one, but always long enough to be seen.
-fn bar(bottom: f64, fraction: f64, class: &str) -> String {
-    let top = bottom - BAR_HEIGHT;
-    let width = (fraction * LONGEST_BAR).max(1.0);
-    let size = format!("width=\"{width:.1}\" height=\"{BAR_HEIGHT}\"");
-    format!("<rect x=\"{BAR_LEFT}\" y=\"{top}\" {size} class=\"{class}\"/>\n")
+/// Draws a sample of a contender's line next to its name, in a legend with that many `columns`.
+pub(crate) fn legend_entry(index: usize, columns: usize, name: &str, stroke: &str) -> String {
+    let x = 6.0 + (WIDTH - 12.0) * (index % columns) as f64 / columns as f64;
+    let y = 36.0 + ROW_HEIGHT * (index / columns) as f64;
+    let sample = horizontal_line(x, x + 18.0, y, stroke);
+    sample + &text(x + 24.0, y + BASELINE_OFFSET, "start", "cb-ink", name)
+}
+
+/// Returns the attributes of a contender's line. One without a style of its own gets one by `index`.
+pub(crate) fn stroke(contender: &str, index: usize) -> String {
+    const OTHERS: [&str; 5] = ["cb-s-c1", "cb-s-c2", "cb-s-c3", "cb-s-c4", "cb-s-ink"];
+
+    let (class, dashes) = match contender {
+        "lock" | "Mutex" => ("cb-s-c1", "none"),
+        "RwLock" => ("cb-s-c1", "7 4"),
+        "channel" | "owner" => ("cb-s-c2", "none"),
+        "atomic" | "sharded" => ("cb-s-c3", "none"),
+        "no state" => ("cb-s-ink", "none"),
+        "generator late" => ("cb-s-ink", "1 4"),
+        _ => (OTHERS[index % OTHERS.len()], "4 4"),
+    };
+    format!(
+        "class=\"{class}\" stroke-dasharray=\"{dashes}\" stroke-width=\"2\" \
+         stroke-linecap=\"round\" stroke-linejoin=\"round\" fill=\"none\""
+    )
+}
+
+pub(crate) fn horizontal_line(left: f64, right: f64, y: f64, attributes: &str) -> String {
+    format!("<path d=\"M{left:.1} {y:.1}L{right:.1} {y:.1}\" {attributes}/>\n")
+}
+
+pub(crate) fn vertical_line(x: f64, top: f64, bottom: f64, attributes: &str) -> String {
+    format!("<path d=\"M{x:.1} {top:.1}L{x:.1} {bottom:.1}\" {attributes}/>\n")
 }

@@ -38,7 +38,7 @@ cargo run --release                       serves the book on http://127.0.0.1:78
 cargo run --release -- --port 8000        on another port
 cargo run --release -- build FOLDER       writes the book into a folder, for a web server
 cargo run --release -- report NAME..      measures for some minutes, and draws the charts; the names
-                                          are recipes, study and service
+                                          are recipes and service
 cargo run --release -- redraw             updates the charts, generated text and links to code
 ";
 

@@ -1,34 +1,32 @@
 //! Runs benchmarks, stores their results, and regenerates the charts from them.
 
-use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::SystemTime;
 use std::{env, fs, thread};
 
 use anyhow::{Context as _, bail, ensure};
+use bench_results::files::Summary;
 
-use crate::comparisons::{Comparisons, Origin, PAGES, RESULTS_PAGE};
-use crate::record::{self, is_ours};
+use crate::comparisons::{Comparisons, PAGES};
+use crate::record::{self, Origin};
 use crate::repository::{GROUPS, markdown_files, recipes};
-use crate::{chart, item_links, plot, service};
+use crate::{item_links, plot, service};
 
 /// The number of separate runs, each a process of its own, that a variant has to win.
 const RUNS: usize = 3;
 
-/// All measurements of the package `benches` use these arguments, so that they share one build.
-const BENCHES: &[&str] = &["--package=benches", "--features=competitors"];
-
 /// Replaces the records with these names, and then updates the charts.
 pub(crate) fn run(root: &Path, names: &[&str]) -> anyhow::Result<()> {
     for name in names {
-        let result = match *name {
-            "recipes" => record_bench(root, name, RUNS),
-            "study" => record_bench(root, name, 1),
-            "service" => record_service(root),
-            _ => bail!("there is no record `{name}`: name recipes, study or service"),
+        let rows = match *name {
+            "recipes" => measure_recipes(root),
+            "service" => measure_service(root),
+            _ => bail!("there is no record `{name}`: name recipes or service"),
         };
-        result.with_context(|| format!("cannot measure {name}"))?;
+        let rows = rows.with_context(|| format!("cannot measure {name}"))?;
+        let origin = serde_json::to_string(&Origin::new(date(SystemTime::now()), machine()))?;
+        fs::write(record::path(root, name), format!("{origin}\n{rows}"))?;
     }
     redraw(root)
 }
@@ -47,10 +45,8 @@ fn outdated_files(root: &Path) -> anyhow::Result<Vec<(PathBuf, String)>> {
     let chart_path = |name: &str| PathBuf::from(format!("docs/charts/{name}.svg"));
     let comparisons = Comparisons::read(root)?;
 
-    let mut files = vec![(
-        chart_path("channel-or-lock"),
-        plot::overview(&comparisons.recipes.pairs_by_recipe()),
-    )];
+    let overview = plot::overview(&comparisons.recipes).context("a core pattern has no results")?;
+    let mut files = vec![(chart_path("channel-or-lock"), overview)];
     let generated = [PAGES.map(PathBuf::from).to_vec(), recipes(root, &GROUPS)].concat();
     for path in markdown_files(root)? {
         let page = path.strip_prefix(root)?.to_owned();
@@ -66,71 +62,47 @@ fn outdated_files(root: &Path) -> anyhow::Result<Vec<(PathBuf, String)>> {
     for (name, chart) in service::charts(&comparisons.service.rows) {
         files.push((chart_path(&name), chart));
     }
-    // The study measures more than the page shows.
-    let results = fs::read_to_string(root.join(RESULTS_PAGE))?;
-    for rows in comparisons.sweeps() {
-        let name = format!("study/{}-{}", rows[0].group, rows[0].scenario);
-        if results.contains(&format!("{name}.svg")) {
-            files.push((chart_path(&name), plot::sweep(rows)));
+    for runs in comparisons.recipes.groups() {
+        let target = &runs[0].target;
+        let name = match runs[0].group.as_str() {
+            "contended" => target.clone(),
+            group => format!("{target}-{group}").replace([' ', '_'], "-"),
+        };
+        if let Some(chart) = plot::curves(runs, comparisons.recipes.runs(target, "alone")) {
+            files.push((chart_path(&name), chart));
         }
-    }
-    for workloads in comparisons.recipes.by_recipe() {
-        let recipe = workloads[0].recipe();
-        let chart = chart::svg(workloads, |contender| is_ours(root, recipe, contender));
-        files.push((chart_path(recipe), chart));
     }
 
     files.retain(|(path, text)| fs::read_to_string(root.join(path)).ok().as_ref() != Some(text));
     Ok(files)
 }
 
-/// Runs the bench target `name` several times, and saves its results in the record of that name.
-fn record_bench(root: &Path, name: &str, runs: usize) -> anyhow::Result<()> {
-    replace_record(root, name, |record| {
-        let criterion_home = tempfile::tempdir()?;
-        for run in 1..=runs {
-            eprintln!("{name}: run {run} of {runs}");
-            let mut cargo = cargo(root);
-            cargo.arg("bench").args(BENCHES).args(["--bench", name, "--"]);
-            // This filter selects everything, and not only the eleven core patterns.
-            cargo.args(["/", "--quiet", "--noplot"]);
-            cargo.env("COOKBOOK_RECORD", record).env("CRITERION_HOME", criterion_home.path());
-            run_benchmark(cargo)?;
-        }
-        Ok(())
-    })
-}
-
-fn record_service(root: &Path) -> anyhow::Result<()> {
-    replace_record(root, "service", |record| {
+/// Runs every bench target several times, and returns a line of JSON for each group in each run.
+fn measure_recipes(root: &Path) -> anyhow::Result<String> {
+    let mut tables = Vec::new();
+    for run in 1..=RUNS {
+        eprintln!("run {run} of {RUNS}");
+        let folder = tempfile::tempdir()?;
         let mut cargo = cargo(root);
-        cargo.args(["run", "--release", "--package=service-study"]);
-        cargo.stdout(File::options().append(true).open(record)?);
-        run_benchmark(cargo)
-    })
+        cargo.args(["bench", "--bench=*", "--", "--quiet", "--noplot"]);
+        let status = cargo.env("CRITERION_HOME", folder.path()).status()?;
+        ensure!(status.success(), "a benchmark failed");
+        let summary =
+            Summary::take(folder.path()).context("the benchmarks have left no results")?;
+        ensure!(tables.len() == (run - 1) * summary.tables.len(), "a run is incomplete");
+        tables.extend(summary.tables);
+    }
+    tables.sort_by_key(|table| (table.target.clone(), table.group.clone()));
+    tables.iter().map(|table| Ok(serde_json::to_string(table)? + "\n")).collect()
 }
 
-/// Lets `measure` append to a temporary file, so that a failed run leaves the old record intact.
-fn replace_record(
-    root: &Path,
-    name: &str,
-    measure: impl FnOnce(&Path) -> anyhow::Result<()>,
-) -> anyhow::Result<()> {
-    let folder = tempfile::tempdir()?;
-    let record = folder.path().join("record");
-    let origin = Origin::new(date(SystemTime::now()), machine(), versions(root)?);
-    fs::write(&record, serde_json::to_string(&origin)? + "\n")?;
-
-    measure(&record)?;
-
-    fs::copy(record, record::path(root, name))?;
-    Ok(())
-}
-
-fn run_benchmark(mut cargo: Command) -> anyhow::Result<()> {
-    let status = cargo.status()?;
-    ensure!(status.success(), "its benchmark failed");
-    Ok(())
+/// Runs the service study, and returns the lines of JSON that it prints.
+fn measure_service(root: &Path) -> anyhow::Result<String> {
+    let mut cargo = cargo(root);
+    cargo.args(["run", "--release", "--package=service-study"]);
+    let output = cargo.stderr(Stdio::inherit()).output()?;
+    ensure!(output.status.success(), "the study failed");
+    Ok(String::from_utf8(output.stdout)?)
 }
 
 /// Returns the date in UTC, such as `2026-12-27`. It uses `httpdate`, which hyper needs anyway.
@@ -151,37 +123,6 @@ fn machine() -> String {
     let model = cpu_info.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));
     let cores = thread::available_parallelism().map_or(1, usize::from);
     format!("{}, {cores} cores", model.map_or(env::consts::ARCH, |(_, name)| name))
-}
-
-/// Returns the versions of the compiler and of the other crates that the benchmarks use.
-fn versions(root: &Path) -> anyhow::Result<Vec<String>> {
-    let rustc = output_of(Command::new("rustc").arg("--version").current_dir(root))?;
-    let (rustc, _commit) = rustc.split_once(" (").unwrap_or((&rustc, ""));
-    let mut versions = vec![rustc.to_owned()];
-
-    let mut tree = cargo(root);
-    tree.arg("tree").args(BENCHES);
-    tree.args(["--depth=1", "--edges=normal,dev", "--prefix=none"]);
-    for line in output_of(&mut tree)?.lines() {
-        let Some((name, version)) = line.split_once(" v") else { continue };
-        // The version of a package in this workspace is followed by its path in parentheses.
-        let is_ours = version.contains('(');
-        if !is_ours {
-            versions.push(format!("{name} {}", version.trim()));
-        }
-    }
-    versions[1..].sort();
-    versions.dedup();
-    Ok(versions)
-}
-
-/// Runs a command, and returns its trimmed standard output.
-///
-/// The exit status is ignored. The output only fills in a record's header, and an incomplete header
-/// is better than losing minutes of measurements.
-fn output_of(command: &mut Command) -> anyhow::Result<String> {
-    let output = command.output().with_context(|| format!("cannot start {command:?}"))?;
-    Ok(String::from_utf8(output.stdout)?.trim().to_owned())
 }
 
 fn cargo(root: &Path) -> Command {

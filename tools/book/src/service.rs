@@ -1,10 +1,10 @@
 //! Draws the charts and the table of the service study, whose code is in `benches/service`.
 
-use bench_results::{Outcome, Ratio, Step, median};
+use bench_results::{Outcome, Step, median};
 
-use crate::chart::{WIDTH, document, text};
-use crate::plot::{
-    Axis, BASELINE_OFFSET, GRID, MARGIN, horizontal_line, legend_entry, stroke, vertical_line,
+use crate::chart::{
+    Axis, BASELINE_OFFSET, GRID, MARGIN, WIDTH, document, horizontal_line, legend_entry, stroke,
+    text, vertical_line,
 };
 
 const LEFT: f64 = 50.0;
@@ -12,6 +12,7 @@ const RIGHT: f64 = WIDTH - 16.0;
 
 /// The space for the title and the legend.
 const HEADER: f64 = 62.0;
+const LEGEND_COLUMNS: usize = 3;
 
 // A chart has three panels above each other, each with a heading above it and labels below it.
 const PANEL_HEADING: f64 = 28.0;
@@ -49,7 +50,7 @@ fn chart(steps: &[&Step]) -> String {
     let mut svg = String::new();
     let names = loads[0].iter().map(|step| step.contender.as_str());
     for (index, name) in names.chain([LATENESS]).enumerate() {
-        svg += &legend_entry(index, name, &stroke(name, name == "Mutex"));
+        svg += &legend_entry(index, LEGEND_COLUMNS, name, &stroke(name, 0));
     }
     svg += &panel(0.0).completed();
     svg += &panel(1.0).latency("Latency, p50", |round| round.p50, |round| round.late_p50);
@@ -84,7 +85,7 @@ impl Panel<'_> {
         for rate in self.round_rates() {
             svg += &level(y(rate), &format_rate(rate));
         }
-        svg + &self.lines(|step| y(completed(step).median))
+        svg + &self.lines(|step| y(median(&completed(step))))
     }
 
     fn latency(&self, heading: &str, latency: Percentile, lateness: Percentile) -> String {
@@ -126,7 +127,7 @@ impl Panel<'_> {
     fn line(&self, name: &str, y: impl Fn(&[&Step]) -> f64) -> String {
         let point = |load: &&[&Step]| format!("{:.1},{:.1}", self.x(offered(load)), y(load));
         let points: Vec<_> = self.loads.iter().map(point).collect();
-        format!("<polyline points=\"{}\" {}/>\n", points.join(" "), stroke(name, name == "Mutex"))
+        format!("<polyline points=\"{}\" {}/>\n", points.join(" "), stroke(name, 0))
     }
 
     /// Returns up to six round rates, starting with zero.
@@ -170,9 +171,9 @@ pub(crate) fn table(steps: &[Step]) -> String {
         }
         table += &format!("| {} |", section_name(row[0].section));
         for step in row {
-            let Ratio { median, lowest, highest } = completed(step);
+            let rates = completed(step);
             let [median, lowest, highest] =
-                [median, lowest, highest].map(|rate| (rate / 1e3).round());
+                [median(&rates), rates[0], rates[rates.len() - 1]].map(|rate| (rate / 1e3).round());
             table += &format!(" **{median}** ({lowest}&nbsp;to&nbsp;{highest}) |");
         }
         table.push('\n');
@@ -180,9 +181,11 @@ pub(crate) fn table(steps: &[Step]) -> String {
     table
 }
 
-/// Returns the median and the range of the completed requests per second.
-fn completed(step: &Step) -> Ratio {
-    Ratio::of(&step.rounds.iter().map(|round| round.completed).collect::<Vec<_>>())
+/// Returns the completed requests per second of each round, in ascending order.
+fn completed(step: &Step) -> Vec<f64> {
+    let mut rates: Vec<_> = step.rounds.iter().map(|round| round.completed).collect();
+    rates.sort_by(f64::total_cmp);
+    rates
 }
 
 fn offered(load: &[&Step]) -> f64 {

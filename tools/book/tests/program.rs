@@ -55,7 +55,7 @@ fn pages_and_the_files_that_they_link_to_are_served() {
         ("/patterns/semaphore/src/lock.rs.html", "id=\"acquire\""),
         ("/patterns/semaphore/src/lock.rs.html", "pub async fn acquire"),
         ("/llms.txt", "(patterns/semaphore/README.html)"),
-        ("/benches/README.html", "variant is faster in"),
+        ("/benches/README.html", "Measured on"),
         ("/docs/postgresql.html", "href=\"../docs/backends.html\""),
         ("/search.json", "docs/postgresql.html"),
         ("/docs/faults.html", "href=\"../patterns/semaphore/README.html\""),

@@ -1,0 +1,102 @@
+//! Compares the fan-out variants with each other and with `buffered` from the futures crate.
+//!
+//! One iteration is one item, and the load's number of callers is the concurrency limit.
+
+use std::future::poll_fn;
+use std::ops::Range;
+use std::sync::Arc;
+use std::task::Poll;
+
+use benches::{Group, Load, Run, WORK, time_tasks, work};
+use criterion::{Bencher, BenchmarkId};
+use fan_out::{channel, in_task, lock};
+use futures_util::{StreamExt, stream};
+use tokio::runtime::Runtime;
+use tokio::sync::Semaphore;
+
+fn main() {
+    let mut run = Run::start("fan-out", "time per item", benches::criterion());
+    run.group("alone", ALONE, alone);
+    run.sweep("contended", CONTENDED, WORK, contended);
+    run.finish();
+}
+
+/// Returns the benchmark of a function with the signature of the recipe's `fan_out`.
+///
+/// This is a macro because that function is generic, and is called here with two kinds of job.
+macro_rules! gather {
+    ($fan_out:path) => {
+        |bencher: &mut Bencher<'_>, &load: &Load| {
+            let runtime = Runtime::new().expect("the threads start");
+            let limit = load.callers;
+            bencher.iter_custom(|items| {
+                let caller = $fan_out(0..items, limit, move |item| job(item, load));
+                let timed = time_tasks(&runtime, [caller]);
+                assert!(timed.results[0].iter().copied().eq(0..items), "a result is wrong");
+                timed.elapsed
+            });
+
+            // A contender that ran more jobs at a time could win unfairly.
+            let slots = Arc::new(Semaphore::new(limit));
+            runtime.block_on($fan_out(0..4 * limit as u64, limit, |_| limited_job(&slots)));
+        }
+    };
+}
+
+const ALONE: &str = "One item runs at a time, and only yields once.";
+
+fn alone(group: &mut Group<'_>) {
+    group.bench_with_input("channel", &Load::ALONE, gather!(channel::fan_out));
+    group.bench_with_input("lock", &Load::ALONE, gather!(lock::fan_out));
+    group.bench_with_input("in_task", &Load::ALONE, gather!(in_task::fan_out));
+    group.bench_with_input("futures", &Load::ALONE, gather!(buffered));
+}
+
+const CONTENDED: &str = "Four items per core run at a time. Each yields once, and then works.";
+
+fn contended(group: &mut Group<'_>, micros: f64) {
+    let id = |name| BenchmarkId::new(name, micros);
+    let load = Load::contended(micros);
+    group.bench_with_input(id("channel"), &load, gather!(channel::fan_out));
+    group.bench_with_input(id("lock"), &load, gather!(lock::fan_out));
+    group.bench_with_input(id("in_task"), &load, gather!(in_task::fan_out));
+    group.bench_with_input(id("futures"), &load, gather!(buffered));
+}
+
+/// Does the job of the recipe's `fan_out` with the futures crate.
+async fn buffered<F: Future>(
+    items: Range<u64>,
+    limit: usize,
+    job: impl Fn(u64) -> F,
+) -> Vec<F::Output> {
+    stream::iter(items).map(job).buffered(limit).collect().await
+}
+
+/// Holds a slot from its creation until it ends, and panics if none is free.
+fn limited_job(slots: &Arc<Semaphore>) -> impl Future<Output = ()> + use<> {
+    let slot = Arc::clone(slots).try_acquire_owned().expect("the limit holds");
+    async move {
+        yield_once().await;
+        drop(slot);
+    }
+}
+
+async fn job(item: u64, load: Load) -> u64 {
+    yield_once().await;
+    work(load.work_time);
+    item
+}
+
+/// Yields once. Unlike tokio's `yield_now`, it wakes itself the same way under every contender.
+async fn yield_once() {
+    let mut has_yielded = false;
+    poll_fn(|context| {
+        if has_yielded {
+            return Poll::Ready(());
+        }
+        has_yielded = true;
+        context.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
+}

@@ -1,0 +1,120 @@
+//! Compares the RW lock's variants with each other, and with those of std and `parking_lot`.
+//!
+//! The guarantees differ. Both variants hand the lock to a waiter, whereas the other two may let a
+//! running thread take it again, which saves waking one.
+
+use std::hint::black_box;
+use std::ops::{Deref, DerefMut};
+use std::time::Duration;
+
+use benches::{Group, Load, Run, WORK, time_threads, work};
+use criterion::{Bencher, BenchmarkId};
+use rw_lock::{channel, lock};
+
+const CALLS_PER_WRITE: u64 = 10;
+
+fn main() {
+    let mut run = Run::start(
+        "rw-lock",
+        "time per call, with the wait for other callers",
+        benches::criterion(),
+    );
+    run.group("alone", ALONE, alone);
+    run.sweep("contended", CONTENDED, WORK, contended);
+    run.finish();
+}
+
+const ALONE: &str = "One thread takes the free lock. One call in ten writes.";
+
+fn alone(group: &mut Group<'_>) {
+    group.bench_with_input("channel", &Load::ALONE, read_and_write::<channel::RwLock<_>>);
+    group.bench_with_input("lock", &Load::ALONE, read_and_write::<lock::RwLock<_>>);
+    group.bench_with_input("parking_lot", &Load::ALONE, read_and_write::<parking_lot::RwLock<_>>);
+    group.bench_with_input("std", &Load::ALONE, read_and_write::<std::sync::RwLock<_>>);
+}
+
+const CONTENDED: &str =
+    "Four threads per core work while they hold the lock. One call in ten writes.";
+
+fn contended(group: &mut Group<'_>, micros: f64) {
+    let id = |name| BenchmarkId::new(name, micros);
+    let load = Load::contended(micros);
+    group.bench_with_input(id("channel"), &load, read_and_write::<channel::RwLock<_>>);
+    group.bench_with_input(id("lock"), &load, read_and_write::<lock::RwLock<_>>);
+    group.bench_with_input(id("parking_lot"), &load, read_and_write::<parking_lot::RwLock<_>>);
+    group.bench_with_input(id("std"), &load, read_and_write::<std::sync::RwLock<_>>);
+}
+
+fn read_and_write<L: Lock>(bencher: &mut Bencher<'_>, load: &Load) {
+    bencher.iter_custom(|calls| {
+        let lock = L::with_zero();
+        let timed = time_threads(load.callers, |index| {
+            // The threads start at different numbers, so that they do not all write at once.
+            let first = index as u64;
+            caller(&lock, first..first + calls, load.work_time)
+        });
+        assert_eq!(*lock.shared(), timed.results.iter().sum::<u64>(), "a write was lost");
+        timed.elapsed
+    });
+}
+
+/// Returns the number of writes, each of which adds one to the value.
+fn caller(lock: &impl Lock, calls: impl Iterator<Item = u64>, work_time: Duration) -> u64 {
+    let mut writes = 0;
+    for call in calls {
+        if call.is_multiple_of(CALLS_PER_WRITE) {
+            let mut value = lock.exclusive();
+            work(work_time);
+            *value += 1;
+            writes += 1;
+        } else {
+            let value = lock.shared();
+            work(work_time);
+            black_box(*value);
+        }
+    }
+    writes
+}
+
+/// What the benchmarks need from an RW lock.
+trait Lock: Sync {
+    fn with_zero() -> Self;
+    fn shared(&self) -> impl Deref<Target = u64>;
+    fn exclusive(&self) -> impl DerefMut<Target = u64>;
+}
+
+macro_rules! impl_lock {
+    ($module:ident) => {
+        impl Lock for $module::RwLock<u64> {
+            fn with_zero() -> Self {
+                Self::new(0)
+            }
+
+            fn shared(&self) -> impl Deref<Target = u64> {
+                self.read()
+            }
+
+            fn exclusive(&self) -> impl DerefMut<Target = u64> {
+                self.write()
+            }
+        }
+    };
+}
+
+impl_lock!(channel);
+impl_lock!(lock);
+impl_lock!(parking_lot);
+
+impl Lock for std::sync::RwLock<u64> {
+    fn with_zero() -> Self {
+        Self::new(0)
+    }
+
+    fn shared(&self) -> impl Deref<Target = u64> {
+        self.read().expect("no caller panics")
+    }
+
+    fn exclusive(&self) -> impl DerefMut<Target = u64> {
+        self.write().expect("no caller panics")
+    }
+}

@@ -1,0 +1,150 @@
+//! Creates a target's criterion groups, and collects what criterion has measured in them.
+
+use std::env;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use bench_results::Table;
+use bench_results::files::{Snapshot, Summary};
+use criterion::measurement::WallTime;
+use criterion::{AxisScale, BenchmarkGroup, Criterion, PlotConfiguration, SamplingMode};
+
+use crate::print;
+
+/// A group of criterion benchmarks.
+pub type Group<'a> = BenchmarkGroup<'a, WallTime>;
+
+/// The values that a group is measured at.
+#[derive(Clone, Copy, Debug)]
+pub struct Sweep {
+    /// Positive numbers in ascending order. Criterion draws a line chart only for plain numbers.
+    pub values: &'static [f64],
+    /// The words that follow a value.
+    pub unit: &'static str,
+}
+
+/// One run of a bench target. It does what `criterion_main!` does, and then prints a verdict.
+#[expect(missing_debug_implementations, reason = "`Criterion` has none")]
+pub struct Run {
+    target: &'static str,
+    measure: &'static str,
+    criterion: Criterion,
+    folder: PathBuf,
+    earlier_results: Snapshot,
+    /// The tables of the targets that the same command has run before this one.
+    summary: Option<Summary>,
+    tables: Vec<Table>,
+}
+
+impl Run {
+    /// Applies the command line to `criterion`. `measure` labels the times, as in "time per call".
+    pub fn start(target: &'static str, measure: &'static str, criterion: Criterion) -> Self {
+        // Criterion does not reveal where it saves its estimates, so the folder is chosen here.
+        let folder = results_folder();
+        let criterion = criterion.output_directory(&folder).configure_from_args();
+        let earlier_results = Snapshot::take(&folder).expect("criterion's folder is readable");
+        let summary = Summary::take(&folder);
+        let summary = summary.filter(|summary| summary.continues_with(target, cargo_id()));
+        Self { target, measure, criterion, folder, earlier_results, summary, tables: Vec::new() }
+    }
+
+    /// Runs a group, which `about` describes in one sentence.
+    pub fn group(&mut self, name: &str, about: &str, benchmarks: fn(&mut Group<'_>)) {
+        let mut group = self.criterion_group(name);
+        benchmarks(&mut group);
+        group.finish();
+        self.add_table(name, about, None);
+    }
+
+    /// Runs a group at each value of a sweep. The value must be the parameter of each `BenchmarkId`.
+    pub fn sweep(
+        &mut self,
+        name: &str,
+        about: &str,
+        sweep: Sweep,
+        benchmarks: fn(&mut Group<'_>, f64),
+    ) {
+        let mut group = self.criterion_group(name);
+        for &value in sweep.values {
+            benchmarks(&mut group, value);
+        }
+        group.finish();
+        self.add_table(name, about, Some(sweep));
+    }
+
+    /// Prints what has been measured. The last of the core patterns also repeats all their verdicts.
+    pub fn finish(self) {
+        self.criterion.final_summary();
+        if self.tables.is_empty() {
+            return;
+        }
+        print::results(&self.tables);
+
+        let mut tables = self.summary.map(|summary| summary.tables).unwrap_or_default();
+        tables.extend(self.tables);
+        print::summary(&tables);
+        Summary::save(&self.folder, cargo_id(), tables).expect("criterion's folder is writable");
+
+        // Without plots, criterion leaves the report of an earlier run in place.
+        if !env::args().any(|argument| argument == "--noplot" || argument == "-n") {
+            println!("HTML report: {}\n", self.folder.join("report").join("index.html").display());
+        }
+    }
+
+    fn criterion_group(&mut self, name: &str) -> Group<'_> {
+        let mut group = self.criterion.benchmark_group(self.group_id(name));
+        // All samples get the same size, so that none is too short for the callers to overlap.
+        group.sampling_mode(SamplingMode::Flat);
+        group.plot_config(PlotConfiguration::default().summary_scale(AxisScale::Logarithmic));
+        group
+    }
+
+    fn group_id(&self, name: &str) -> String {
+        format!("{}/{name}", self.target)
+    }
+
+    /// Keeps a group's results, unless nothing was measured, as with `--list`, `--test` or a filter.
+    fn add_table(&mut self, name: &str, about: &str, sweep: Option<Sweep>) {
+        let row = |value| {
+            let row = self.earlier_results.new_row(&self.group_id(name), value);
+            row.expect("criterion's files have the known format")
+        };
+        let table = Table {
+            target: self.target.to_owned(),
+            group: name.to_owned(),
+            about: about.to_owned(),
+            measure: self.measure.to_owned(),
+            unit: sweep.map_or("", |sweep| sweep.unit).to_owned(),
+            rows: match sweep {
+                Some(sweep) => sweep.values.iter().map(|&value| row(Some(value))).collect(),
+                None => vec![row(None)],
+            },
+        };
+        if !table.contenders().is_empty() {
+            self.tables.push(table);
+        }
+    }
+}
+
+/// Returns criterion's usual folder: `CRITERION_HOME`, or else `criterion` in the target folder.
+fn results_folder() -> PathBuf {
+    // Cargo runs a benchmark in its package's folder, but relative paths were typed in the root.
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("this is a subfolder");
+    if let Some(folder) = env::var_os("CRITERION_HOME") {
+        return root.join(folder);
+    }
+    let mut cargo = Command::new(env!("CARGO"));
+    cargo.args(["metadata", "--format-version=1", "--no-deps"]).current_dir(root);
+    let output = cargo.output().expect("cargo starts").stdout;
+    let metadata: serde_json::Value = serde_json::from_slice(&output).expect("cargo prints JSON");
+    Path::new(metadata["target_directory"].as_str().expect("it is a path")).join("criterion")
+}
+
+/// Returns the ID of the process that has started this one. Std knows it only on Unix.
+#[allow(clippy::unnecessary_wraps, reason = "it is `None` on other systems")]
+fn cargo_id() -> Option<u32> {
+    cfg_select! {
+        unix => Some(std::os::unix::process::parent_id()),
+        _ => None,
+    }
+}
