@@ -9,7 +9,7 @@ use criterion::Bencher;
 use futures_util::future::{BoxFuture, join_all};
 use parking_lot::RwLock;
 use tokio::runtime::{Builder, Runtime};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 /// The number of nodes. Their IDs start at 1, so this is also the ID of the first leader.
 pub(crate) const NODES: u64 = 5;
@@ -53,6 +53,12 @@ fn time_elections<N: Node>(bencher: &mut Bencher<'_>, runtime: &Runtime, timeout
 async fn replace_leader<N: Node>(election_timeout: Duration) -> Duration {
     let network = start_cluster::<N>(election_timeout);
     let old_epochs = all_follow(&network, NODES).await;
+    // The last messages of the first election have to arrive, or they would start the next one.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "the crash comes halfway between two heartbeats"
+    )]
+    sleep(election_timeout / 6).await;
 
     let start = Instant::now();
     network.write().remove(&NODES);
