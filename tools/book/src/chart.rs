@@ -85,7 +85,8 @@ pub(crate) fn stroke(contender: &str, index: usize) -> String {
         "atomic" | "sharded" => ("cb-s-c3", "none"),
         "no state" => ("cb-s-ink", "none"),
         "generator late" => ("cb-s-ink", "1 4"),
-        _ => (OTHERS[index % OTHERS.len()], "4 4"),
+        // With different dashes, two lines that coincide both stay visible.
+        _ => (OTHERS[index % OTHERS.len()], ["7 4", "2 5"][index % 2]),
     };
     format!(
         "class=\"{class}\" stroke-dasharray=\"{dashes}\" stroke-width=\"2\" \
