@@ -147,7 +147,7 @@ async fn check_result(reader: &Reader<'_>, level: &Level) -> anyhow::Result<()> 
 
 /// Checks that the game shows the level's own file, without its imports and notes.
 async fn check_code(reader: &Reader<'_>, file: &str) -> anyhow::Result<()> {
-    let source = fs::read_to_string(format!("../book-tests/tests/levels/{file}.rs"))?;
+    let source = fs::read_to_string(format!("../testing/book-tests/tests/levels/{file}.rs"))?;
     let is_hidden = |line: &str| {
         line.is_empty() || ["//!", "use ", "note!"].iter().any(|prefix| line.starts_with(prefix))
     };

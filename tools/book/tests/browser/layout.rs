@@ -49,7 +49,8 @@ pub(crate) async fn navigate(reader: &Reader<'_>) -> anyhow::Result<()> {
         ("patterns/retry/", "Retry"),
         ("patterns/semaphore", "Semaphore"),
         ("patterns/worker-pool/src/", "Worker pool"),
-        ("patterns/", "Concurrency Cookbook"),
+        ("patterns/", "The patterns folder"),
+        ("docs/", "Concurrency Cookbook"),
     ] {
         reader.open(folder).await?;
         reader.sees("main h1", heading).await?;
