@@ -27,7 +27,7 @@ impl Directory {
         match lock.try_lock() {
             Ok(()) => Ok(Self { path, lock }),
             Err(fs::TryLockError::WouldBlock) => Err(OpenError::InUse(path)),
-            Err(fs::TryLockError::Error(error)) => Err(Failed::new("lock", &path, error).into()),
+            Err(fs::TryLockError::Error(error)) => Err(Failed::new("lock", &path, &error).into()),
         }
     }
 
@@ -96,7 +96,7 @@ impl File {
 
 /// Returns a function that adds the action and the path to an I/O error.
 fn cannot(action: &str, path: &Path) -> impl FnOnce(io::Error) -> Failed {
-    |error| Failed::new(action, path, error)
+    |error| Failed::new(action, path, &error)
 }
 
 /// Like `fs::create_dir_all`, but syncs the parent of each directory that it creates.

@@ -2,7 +2,6 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 /// A disk operation has failed, and the log accepts no more records.
 ///
@@ -13,23 +12,16 @@ use std::sync::Arc;
 #[error("{message}; the log accepts no more records until you fix the cause and reopen it")]
 pub struct Failed {
     message: String,
-    error: Option<Arc<io::Error>>,
 }
 
 impl Failed {
     /// `action` completes the phrase "cannot .. PATH", as `write to` does.
-    pub(crate) fn new(action: &str, path: &Path, error: io::Error) -> Self {
-        let message = format!("cannot {action} {}: {error}", path.display());
-        Self { message, error: Some(Arc::new(error)) }
+    pub(crate) fn new(action: &str, path: &Path, error: &io::Error) -> Self {
+        Self { message: format!("cannot {action} {}: {error}", path.display()) }
     }
 
     pub(crate) fn panicked() -> Self {
-        Self { message: "the thread that wrote to the disk panicked".to_owned(), error: None }
-    }
-
-    /// Returns the I/O error, such as [`io::ErrorKind::StorageFull`], or `None` after a panic.
-    pub fn io_error(&self) -> Option<&io::Error> {
-        self.error.as_deref()
+        Self { message: "the thread that wrote to the disk panicked".to_owned() }
     }
 }
 
@@ -43,11 +35,9 @@ pub enum OpenError {
     /// The directory contains a log with a different ID.
     #[error("{file} belongs to log {found:#x}, not to {wanted:#x}; check the directory's path")]
     OtherLog { file: String, found: u64, wanted: u64 },
-    /// The log was written in a newer format.
-    #[error(
-        "{file} has format version {found}, which this program does not know: upgrade the program"
-    )]
-    LaterVersion { file: String, found: u32 },
+    /// The log was written in an older or a newer format.
+    #[error("{file} has format version {found}; open it with the program that wrote it")]
+    OtherVersion { file: String, found: u32 },
     /// Durable data is corrupted or missing. No file was changed.
     #[error("{file} is damaged at byte {offset}: {reason}; acknowledged records may be lost")]
     Corrupt { file: String, offset: usize, reason: &'static str },

@@ -1,8 +1,7 @@
 //! The format of a log's files: the *segments*, which hold the records, and one *manifest*.
 //!
 //! The first sector of a segment is its header. The rest consists of *batches*, which are groups of
-//! records with one checksum. The first batch holds copies of the [carried](Record::carried)
-//! records, which must outlive older segments, and each commit adds another batch. Every batch
+//! records with one checksum. The first batch is empty, and each commit adds another. Every batch
 //! starts a new sector, so a torn write can never damage a sector that contains durable data.
 //!
 //! The free space after the last batch contains a *filler* byte. A sector that a crash has left
@@ -23,10 +22,10 @@
 //! | 0 | `btch` |
 //! | 4 | checksum of the log's ID, the segment's number, the batch's offset, and all later fields |
 //! | 8 | sequence number of the first record |
-//! | 16 | the offset up to which the segment was durable when this batch was written |
+//! | 16 | offset of the batch |
 //! | 24 | total size of the records |
 //! | 28 | number of records |
-//! | 32 | the records, each with length (4 bytes), kind (1), carried flag (1) and body |
+//! | 32 | the records, each with length (4 bytes), kind (1), a zero byte and body |
 //!
 //! | Offset | Field of the manifest |
 //! |---|---|
@@ -35,9 +34,8 @@
 //! | 12 | checksum of the other fields |
 //! | 16 | number of the oldest segment |
 //!
-//! All numbers are little-endian. A program reads all versions up to its own. Future versions keep
-//! the first 12 bytes of both kinds of files, so that they can be recognized and rejected. In
-//! version 1, the filler is zero and the manifest has only its first one or two fields.
+//! All numbers are little-endian. Future versions keep the first 12 bytes of both kinds of files,
+//! so that they can be recognized and rejected.
 
 use std::array;
 
@@ -45,9 +43,9 @@ use crc32c::{crc32c, crc32c_append};
 
 /// The unit that a disk writes atomically.
 pub(crate) const SECTOR: usize = 512;
-pub(crate) const VERSION: u32 = 2;
+const VERSION: u32 = 2;
 /// Damaged sectors often read as all zeros or all ones, so the filler is neither.
-const FILLER: u8 = 0xa5;
+pub(crate) const FILLER: u8 = 0xa5;
 const MAGIC: [u8; 8] = *b"cookbwal";
 const BATCH_MAGIC: [u8; 4] = *b"btch";
 const BATCH_HEADER: usize = 32;
@@ -58,22 +56,13 @@ const MANIFEST_BYTES: usize = 24;
 #[derive(Debug, Clone, Copy)]
 pub struct Record<'a> {
     pub(crate) kind: u8,
-    pub(crate) is_carried: bool,
     pub(crate) body: &'a [u8],
 }
 
 impl<'a> Record<'a> {
-    /// Creates an ordinary record, which is deleted when its segment is released.
+    /// Creates a record.
     pub const fn new(kind: u8, body: &'a [u8]) -> Self {
-        Self { kind, is_carried: false, body }
-    }
-
-    /// Creates a record that is kept until a later carried record of the same kind replaces it.
-    ///
-    /// Use this for state that must outlive released segments, such as a vote or a configuration.
-    /// Keep it small, because it is copied into every new segment.
-    pub const fn carried(kind: u8, body: &'a [u8]) -> Self {
-        Self { kind, is_carried: true, body }
+        Self { kind, body }
     }
 }
 
@@ -105,29 +94,18 @@ impl Manifest {
         bytes
     }
 
-    /// Returns the format version of an encoded manifest. In version 1 that field is optional.
-    pub(crate) fn version(bytes: &[u8]) -> u32 {
-        if bytes.len() < 12 { 1 } else { u32_at(bytes, 8) }
-    }
-
     /// Returns `None` unless the bytes are a valid manifest.
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
-        let newest = u64::from_le_bytes(*bytes.first_chunk()?);
-        match (Self::version(bytes), bytes.len()) {
-            // It does not say which of the older segments have been released.
-            (1, 8 | 12) => Some(Self { oldest: newest, newest }),
-            (VERSION, MANIFEST_BYTES) if u32_at(bytes, 12) == checksum_without_own_field(bytes) => {
-                Some(Self { oldest: u64_at(bytes, 16), newest })
-            }
-            _ => None,
+        if bytes.len() != MANIFEST_BYTES || u32_at(bytes, 12) != checksum_without_own_field(bytes) {
+            return None;
         }
+        Some(Self { oldest: u64_at(bytes, 16), newest: u64_at(bytes, 0) })
     }
 }
 
 /// The first sector of a segment.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Header {
-    pub(crate) version: u32,
     pub(crate) log_id: u64,
     /// Segments are numbered consecutively, starting at 1.
     pub(crate) number: u64,
@@ -139,7 +117,7 @@ impl Header {
     pub(crate) fn encode(&self) -> [u8; SECTOR] {
         let mut sector = [0; SECTOR];
         sector[..8].copy_from_slice(&MAGIC);
-        sector[8..12].copy_from_slice(&self.version.to_le_bytes());
+        sector[8..12].copy_from_slice(&VERSION.to_le_bytes());
         sector[16..24].copy_from_slice(&self.log_id.to_le_bytes());
         sector[24..32].copy_from_slice(&self.number.to_le_bytes());
         sector[32..40].copy_from_slice(&self.first_sequence.to_le_bytes());
@@ -156,17 +134,11 @@ impl Header {
             return None;
         }
         Some(Self {
-            version: u32_at(sector, 8),
             log_id: u64_at(sector, 16),
             number: u64_at(sector, 24),
             first_sequence: u64_at(sector, 32),
             file_size: u64_at(sector, 40),
         })
-    }
-
-    /// Returns the byte that the segment's free space is filled with.
-    pub(crate) fn filler(&self) -> u8 {
-        if self.version == 1 { 0 } else { FILLER }
     }
 
     /// Computes the checksum of a batch. It includes the batch's location, so that a copy is invalid
@@ -177,10 +149,11 @@ impl Header {
     }
 }
 
-/// Returns the segment's format version if it is newer than this program's.
-pub(crate) fn later_version(segment: &[u8]) -> Option<u32> {
-    let version = u32_at(segment.first_chunk::<12>()?, 8);
-    (segment[..8] == MAGIC && version > VERSION).then_some(version)
+/// Returns the format version of a segment or a manifest, unless it is this program's.
+pub(crate) fn other_version(file: &[u8]) -> Option<u32> {
+    let version = u32_at(file.first_chunk::<12>()?, 8);
+    // All zeros or all ones are damage, which the checksum will reveal.
+    (![VERSION, 0, u32::MAX].contains(&version)).then_some(version)
 }
 
 /// Records that will be written together.
@@ -199,7 +172,7 @@ impl Default for Batch {
 impl Batch {
     pub(crate) fn push(&mut self, record: &Record<'_>) {
         self.bytes.extend((record.body.len() as u32).to_le_bytes());
-        self.bytes.extend([record.kind, u8::from(record.is_carried)]);
+        self.bytes.extend([record.kind, 0]);
         self.bytes.extend(record.body);
         self.count += 1;
     }
@@ -219,8 +192,8 @@ impl Batch {
         self.bytes.len().next_multiple_of(SECTOR)
     }
 
-    pub(crate) fn records(&self) -> Records<'_> {
-        Records(&self.bytes[BATCH_HEADER..])
+    pub(crate) fn record_count(&self) -> u64 {
+        self.count.into()
     }
 
     /// Returns the bytes to write at `offset`. Everything before that offset must be durable.
@@ -241,8 +214,6 @@ impl Batch {
 /// A valid batch that was read from a segment.
 pub(crate) struct StoredBatch<'a> {
     pub(crate) first_sequence: u64,
-    /// The segment was durable up to this offset when the batch was written.
-    pub(crate) synced_to: usize,
     pub(crate) records: Records<'a>,
     /// The offset of the next batch.
     pub(crate) end: usize,
@@ -263,7 +234,6 @@ impl<'a> StoredBatch<'a> {
         }
         Some(Self {
             first_sequence: u64_at(bytes, 8),
-            synced_to: u64_at(bytes, 16) as usize,
             records,
             end: offset + length.next_multiple_of(SECTOR),
         })
@@ -273,12 +243,12 @@ impl<'a> StoredBatch<'a> {
 /// Returns whether a batch that would begin at this offset has a sector that was never written.
 ///
 /// Such a sector still contains the filler. If an invalid batch has none, no crash can explain it.
-pub(crate) fn has_unwritten_sector(segment: &[u8], header: &Header, offset: usize) -> bool {
+pub(crate) fn has_unwritten_sector(segment: &[u8], offset: usize) -> bool {
     // Without a length, only the first sector is known to belong to the batch.
     let length = claimed_length(segment, offset).unwrap_or(SECTOR);
     let end = offset + length.next_multiple_of(SECTOR);
     let Some(bytes) = segment.get(offset..end) else { return false };
-    bytes.chunks(SECTOR).any(|sector| sector == [header.filler(); SECTOR])
+    bytes.chunks(SECTOR).any(|sector| sector == [FILLER; SECTOR])
 }
 
 /// Returns the length of the batch at this offset, according to its unverified header.
@@ -298,44 +268,7 @@ impl<'a> Iterator for Records<'a> {
         let (header, rest) = self.0.split_first_chunk::<RECORD_HEADER>()?;
         let (body, rest) = rest.split_at_checked(u32_at(header, 0) as usize)?;
         self.0 = rest;
-        Some(Record { kind: header[4], is_carried: header[5] == 1, body })
-    }
-}
-
-/// The latest carried record of each kind, oldest first.
-#[derive(Default)]
-pub(crate) struct Carried(Vec<CarriedRecord>);
-
-struct CarriedRecord {
-    kind: u8,
-    sequence: u64,
-    body: Vec<u8>,
-}
-
-impl Carried {
-    /// Remembers the record if it is a carried one.
-    pub(crate) fn update(&mut self, sequence: u64, record: &Record<'_>) {
-        if record.is_carried {
-            self.0.retain(|earlier| earlier.kind != record.kind);
-            self.0.push(CarriedRecord { kind: record.kind, sequence, body: record.body.to_vec() });
-        }
-    }
-
-    /// Returns the first batch of a new segment. Each body in it is prefixed with the record's
-    /// original sequence number.
-    pub(crate) fn to_batch(&self) -> Batch {
-        let mut batch = Batch::default();
-        for record in &self.0 {
-            let body = [&record.sequence.to_le_bytes()[..], &record.body].concat();
-            batch.push(&Record::carried(record.kind, &body));
-        }
-        batch
-    }
-
-    /// Decodes a record that was written by [`to_batch`](Self::to_batch).
-    pub(crate) fn decode(record: Record<'_>) -> Option<Entry<'_>> {
-        let (sequence, body) = record.body.split_first_chunk()?;
-        Some(Entry { sequence: u64::from_le_bytes(*sequence), kind: record.kind, body })
+        Some(Record { kind: header[4], body })
     }
 }
 

@@ -34,7 +34,6 @@ pub use format::{Entry, Record};
 pub use options::Options;
 pub use recover::{Recovery, TornWrite};
 pub use wal::Wal;
-pub use writer::Counts;
 
 /// Runs the code on the recipe's page as doctests.
 #[cfg(doctest)]

@@ -1,7 +1,7 @@
 //! Opens a log: replays its segments, tells a torn write from corruption, and repairs the former.
 //!
-//! A crash can only tear data that was not durable yet. Every batch records how much of its segment
-//! was durable when it was written, so an invalid batch within that range must have been corrupted
+//! A crash can only tear data that was not durable yet. A batch is written only once all earlier
+//! ones are durable, so an invalid batch that is followed by a valid one must have been corrupted
 //! later. So must an invalid last batch, unless one of its sectors still contains the filler that
 //! was there before. A corrupted log is rejected without being changed.
 
@@ -12,11 +12,11 @@ use std::path::Path;
 use super::disk::Directory;
 use super::error::{Failed, OpenError};
 use super::format::{
-    Batch, Carried, Entry, Header, Manifest, Record, SECTOR, StoredBatch, VERSION,
-    has_unwritten_sector, later_version,
+    Batch, Entry, FILLER, Header, Manifest, SECTOR, StoredBatch, has_unwritten_sector,
+    other_version,
 };
 use super::options::Options;
-use super::writer::{Counts, MANIFEST, Segment, Writer, create_manifest, segment_name};
+use super::writer::{MANIFEST, Segment, Writer, create_manifest, segment_name};
 
 /// What was found when a log was opened.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -53,7 +53,6 @@ impl fmt::Display for TornWrite {
 struct Reader<'a> {
     options: &'a Options,
     replay: &'a mut dyn FnMut(Entry<'_>),
-    carried: Carried,
     /// The sequence number of the last record so far.
     last: u64,
     /// The segments before `newest`, oldest first.
@@ -81,35 +80,27 @@ pub(crate) fn open(
     let has_manifest = names.iter().any(|name| name == MANIFEST);
     let manifest = if has_manifest { Some(read_manifest(&directory)?) } else { None };
 
-    let mut reader = Reader {
-        options,
-        replay,
-        carried: Carried::default(),
-        last: 0,
-        older: VecDeque::new(),
-        newest: None,
-    };
+    let mut reader = Reader { options, replay, last: 0, older: VecDeque::new(), newest: None };
     for number in segment_numbers(&names) {
         reader.read_segment(&directory, number)?;
     }
     reader.check_no_segment_is_missing(manifest)?;
 
     // The log is valid. Nothing has been written up to here.
-    let Reader { carried, last, older, newest, .. } = reader;
+    let Reader { last, older, newest, .. } = reader;
     let torn_write = newest.as_ref().and_then(ReadSegment::torn_write);
     let current = match newest {
         Some(newest) => newest.repair(&directory)?,
-        None => Segment::create(&directory, options, 1, 1, &carried, 0)?,
+        None => Segment::create(&directory, options, 1, 1, 0)?,
     };
     let manifest = create_manifest(&directory, &older, &current)?;
     let writer = Writer {
         directory,
         manifest,
         options: options.clone(),
-        carried,
         older,
         current,
-        counts: Counts { durable: last, syncs: 0 },
+        last,
         batch: Batch::default(),
     };
     Ok((writer, Recovery { last, torn_write }))
@@ -117,20 +108,17 @@ pub(crate) fn open(
 
 impl Reader<'_> {
     fn read_segment(&mut self, directory: &Directory, number: u64) -> Result<(), OpenError> {
-        let bytes = directory.read(&segment_name(number))?;
+        let bytes = read_file(directory, &segment_name(number))?;
         let header = decode_header(&bytes, number, self.options.id)?;
-        let carried = StoredBatch::decode(&bytes, &header, SECTOR)
-            .ok_or_else(|| corrupt(number, SECTOR, "the carried records are invalid"))?;
-        let end = carried.end;
+        let first_batch = StoredBatch::decode(&bytes, &header, SECTOR)
+            .filter(|batch| batch.records.clone().count() == 0)
+            .ok_or_else(|| corrupt(number, SECTOR, "the first batch is invalid"))?;
+        let end = first_batch.end;
 
         if let Some(previous) = self.newest.take() {
             self.check_no_gap(&previous, &header)?;
             self.older.push_back(previous.header);
         } else {
-            // The carried records are all that is left of the released segments.
-            for entry in carried.records.filter_map(Carried::decode) {
-                self.replay_record(entry.sequence, Record::carried(entry.kind, entry.body));
-            }
             self.last = header.first_sequence - 1;
         }
 
@@ -148,16 +136,11 @@ impl Reader<'_> {
         {
             for record in batch.records {
                 self.last += 1;
-                self.replay_record(self.last, record);
+                (self.replay)(Entry { sequence: self.last, kind: record.kind, body: record.body });
             }
+            segment.synced_to = segment.end;
             segment.end = batch.end;
-            segment.synced_to = segment.synced_to.max(batch.synced_to);
         }
-    }
-
-    fn replay_record(&mut self, sequence: u64, record: Record<'_>) {
-        self.carried.update(sequence, &record);
-        (self.replay)(Entry { sequence, kind: record.kind, body: record.body });
     }
 
     fn check_no_gap(&self, previous: &ReadSegment, next: &Header) -> Result<(), OpenError> {
@@ -206,16 +189,15 @@ impl Reader<'_> {
 impl ReadSegment {
     /// Checks that a crash can explain everything after the last valid batch.
     fn check_tail(&self) -> Result<(), OpenError> {
-        let was_durable = (self.end..self.bytes.len())
+        let was_durable = (self.end + SECTOR..self.bytes.len())
             .step_by(SECTOR)
-            .filter_map(|offset| StoredBatch::decode(&self.bytes, &self.header, offset))
-            .any(|later| later.synced_to > self.end);
+            .any(|offset| StoredBatch::decode(&self.bytes, &self.header, offset).is_some());
         if was_durable {
             let reason = "the batch is invalid, although a later one shows that it was durable";
             return Err(corrupt(self.header.number, self.end, reason));
         }
         let is_full = self.end == self.bytes.len();
-        if !is_full && !has_unwritten_sector(&self.bytes, &self.header, self.end) {
+        if !is_full && !has_unwritten_sector(&self.bytes, self.end) {
             let reason = "this is neither a valid batch, nor a torn write, nor free space";
             return Err(corrupt(self.header.number, self.end, reason));
         }
@@ -224,7 +206,7 @@ impl ReadSegment {
 
     fn torn_write(&self) -> Option<TornWrite> {
         // The part of the file that has not been filled yet contains zeros.
-        let is_data = |byte: &u8| *byte != self.header.filler() && *byte != 0;
+        let is_data = |byte: &u8| *byte != FILLER && *byte != 0;
         let last_data = self.bytes[self.end..].iter().rposition(is_data)?;
         Some(TornWrite {
             file: segment_name(self.header.number),
@@ -239,7 +221,7 @@ impl ReadSegment {
     /// marked as written although the disk holds something else. That applies to the filler too.
     fn repair(self, directory: &Directory) -> Result<Segment, Failed> {
         let Self { header, mut bytes, end, synced_to } = self;
-        bytes[end..].fill(header.filler());
+        bytes[end..].fill(FILLER);
         let mut file = directory.open_file(&segment_name(header.number))?;
         file.write_at(&bytes[synced_to..], synced_to)?;
         file.sync()?;
@@ -256,21 +238,22 @@ fn segment_numbers(file_names: &[String]) -> Vec<u64> {
     numbers
 }
 
-fn read_manifest(directory: &Directory) -> Result<Manifest, OpenError> {
-    let bytes = directory.read(MANIFEST)?;
-    let version = Manifest::version(&bytes);
-    if version > VERSION {
-        return Err(OpenError::LaterVersion { file: MANIFEST.to_owned(), found: version });
+fn read_file(directory: &Directory, name: &str) -> Result<Vec<u8>, OpenError> {
+    let bytes = directory.read(name)?;
+    match other_version(&bytes) {
+        Some(found) => Err(OpenError::OtherVersion { file: name.to_owned(), found }),
+        None => Ok(bytes),
     }
+}
+
+fn read_manifest(directory: &Directory) -> Result<Manifest, OpenError> {
+    let bytes = read_file(directory, MANIFEST)?;
     Manifest::decode(&bytes).ok_or_else(|| corrupt_manifest("its size or checksum is wrong"))
 }
 
 /// Decodes a segment's header, and checks that it matches the file and the log.
 fn decode_header(bytes: &[u8], number: u64, log_id: u64) -> Result<Header, OpenError> {
     let file = segment_name(number);
-    if let Some(found) = later_version(bytes) {
-        return Err(OpenError::LaterVersion { file, found });
-    }
     let header = Header::decode(bytes).ok_or_else(|| corrupt(number, 0, "it has no header"))?;
     if header.log_id != log_id {
         return Err(OpenError::OtherLog { file, found: header.log_id, wanted: log_id });

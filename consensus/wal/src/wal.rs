@@ -15,7 +15,7 @@ use super::error::{AppendError, Failed, OpenError};
 use super::format::{Batch, Entry, Record};
 use super::options::Options;
 use super::recover::{self, Recovery};
-use super::writer::{Counts, Writer};
+use super::writer::Writer;
 
 /// Appending blocks while more than this many bytes are waiting for the disk (backpressure).
 const MAX_PENDING_BYTES: usize = 4 << 20;
@@ -42,7 +42,6 @@ struct State {
     last: u64,
     /// The records before this sequence number may be deleted.
     released: u64,
-    counts: Counts,
 }
 
 enum WriterState {
@@ -78,7 +77,6 @@ impl Wal {
             pending: Batch::default(),
             last: recovery.last,
             released: 0,
-            counts: writer.counts,
             writer: WriterState::Idle(Box::new(writer)),
         };
         let log = Self {
@@ -117,9 +115,6 @@ impl Wal {
 
     /// Deletes the segments that contain only records with sequence numbers below `before`.
     ///
-    /// Each commit deletes at most one segment, so that no caller has to wait for all of them. The
-    /// latest [carried](Record::carried) record of each kind is kept.
-    ///
     /// # Errors
     ///
     /// If the log has failed.
@@ -129,11 +124,6 @@ impl Wal {
         let before = before.min(state.last + 1);
         state.released = state.released.max(before);
         self.wait_for_commit(&mut state)
-    }
-
-    /// Returns the last durable record and the number of syncs.
-    pub fn counts(&self) -> Counts {
-        self.state.lock().counts
     }
 
     /// Commits the remaining records and unlocks the directory.
@@ -208,7 +198,6 @@ impl Wal {
         match result.unwrap_or_else(|_| Err(Failed::panicked())) {
             Ok(()) => {
                 state.commits = number;
-                state.counts = writer.counts;
                 state.writer = WriterState::Idle(writer);
                 // Wake one caller to start the next commit. It is woken first, so that the disk is
                 // not idle while the callers of this commit wake up.
@@ -252,6 +241,6 @@ impl Drop for Wal {
 
 impl fmt::Debug for Wal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Wal").field("counts", &self.counts()).finish_non_exhaustive()
+        f.debug_struct("Wal").finish_non_exhaustive()
     }
 }

@@ -4,10 +4,10 @@ use std::collections::VecDeque;
 
 use super::disk::{Directory, File};
 use super::error::Failed;
-use super::format::{Batch, Carried, Header, Manifest, SECTOR, VERSION};
+use super::format::{Batch, FILLER, Header, Manifest, SECTOR};
 use super::options::{MAX_SEGMENT_BYTES, Options};
 
-/// The file that holds the [`Manifest`]. It is named after the only segment that version 1 recorded.
+/// The file that holds the [`Manifest`].
 pub(crate) const MANIFEST: &str = "newest";
 
 /// New files are written under this name, and renamed when they are complete.
@@ -20,28 +20,16 @@ const FIRST_SEGMENT_BYTES: u64 = 64 << 10;
 /// A segment's free space is filled in steps, so that no commit has to wait for all of it.
 const FILL_STEP: usize = 256 << 10;
 
-/// The number of commits between two attempts to delete a released segment while the log is busy.
-const COMMITS_PER_DELETION: u64 = 8;
-
-/// The progress of a log.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct Counts {
-    /// The sequence number of the last durable record.
-    pub durable: u64,
-    /// The number of batches that have been synced since the log was opened.
-    pub syncs: u64,
-}
-
 /// The files of an open log. It must not be used again after an error.
 pub(crate) struct Writer {
     pub(crate) directory: Directory,
     pub(crate) manifest: File,
     pub(crate) options: Options,
-    pub(crate) carried: Carried,
     /// The segments before the current one, oldest first.
     pub(crate) older: VecDeque<Header>,
     pub(crate) current: Segment,
-    pub(crate) counts: Counts,
+    /// The sequence number of the last durable record.
+    pub(crate) last: u64,
     /// The records that the next commit writes.
     pub(crate) batch: Batch,
 }
@@ -57,21 +45,12 @@ pub(crate) struct Segment {
 }
 
 impl Writer {
-    /// Makes the batch durable. It may also delete a segment whose records are all before `released`.
+    /// Makes the batch durable, and deletes the segments whose records are all before `released`.
     pub(crate) fn commit(&mut self, released: u64) -> Result<(), Failed> {
-        let is_idle = self.batch.is_empty();
-        let previous_segment = self.current.header.number;
-        if !is_idle {
+        if !self.batch.is_empty() {
             self.write_batch()?;
         }
-
-        // Deleting a segment is slow and delays the callers, so most commits skip it. A commit that
-        // has created a segment always tries, so that deletion keeps up with creation.
-        let has_new_segment = self.current.header.number != previous_segment;
-        if is_idle || has_new_segment || self.counts.syncs.is_multiple_of(COMMITS_PER_DELETION) {
-            self.delete_oldest_segment(released)?;
-        }
-        Ok(())
+        self.delete_segments(released)
     }
 
     /// Writes an empty batch, which proves that all earlier ones were durable. Later corruption of
@@ -81,14 +60,13 @@ impl Writer {
     }
 
     fn write_batch(&mut self) -> Result<(), Failed> {
-        let first_sequence = self.counts.durable + 1;
+        let first_sequence = self.last + 1;
         if self.current.end + self.batch.size() > self.current.header.file_size as usize {
             let next = Segment::create(
                 &self.directory,
                 &self.options,
                 self.current.header.number + 1,
                 first_sequence,
-                &self.carried,
                 self.batch.size(),
             )?;
             self.older.push_back(self.current.header);
@@ -96,30 +74,28 @@ impl Writer {
             // The manifest must list the segment before a record is written to it.
             self.update_manifest()?;
         }
-        for record in self.batch.records() {
-            self.counts.durable += 1;
-            self.carried.update(self.counts.durable, &record);
-        }
         let bytes = self.batch.encode(&self.current.header, self.current.end, first_sequence);
         self.current.append_and_sync(bytes)?;
-        self.counts.syncs += 1;
+        self.last += self.batch.record_count();
         self.batch.clear();
         Ok(())
     }
 
-    fn delete_oldest_segment(&mut self, released: u64) -> Result<(), Failed> {
-        let Some(oldest) = self.older.front() else { return Ok(()) };
-        let successor = self.older.get(1).unwrap_or(&self.current.header);
-        if successor.first_sequence > released {
-            return Ok(());
+    fn delete_segments(&mut self, released: u64) -> Result<(), Failed> {
+        while let Some(oldest) = self.older.front() {
+            let successor = self.older.get(1).unwrap_or(&self.current.header);
+            if successor.first_sequence > released {
+                break;
+            }
+            let name = segment_name(oldest.number);
+            self.older.pop_front();
+            // The manifest comes first. Otherwise, the segment would look lost after a crash.
+            self.update_manifest()?;
+            self.directory.remove(&name)?;
+            // Without a sync per deletion, a crash could leave a gap that looks like lost data.
+            self.directory.sync()?;
         }
-        let name = segment_name(oldest.number);
-        self.older.pop_front();
-        // The manifest comes first. Otherwise, the segment would look lost after a crash.
-        self.update_manifest()?;
-        self.directory.remove(&name)?;
-        // Without a sync per deletion, a crash could leave a gap, which would look like lost data.
-        self.directory.sync()
+        Ok(())
     }
 
     /// Overwrites the manifest in place. That needs no free disk space, and is atomic because the
@@ -138,29 +114,18 @@ impl Segment {
         options: &Options,
         number: u64,
         first_sequence: u64,
-        carried: &Carried,
         batch_size: usize,
     ) -> Result<Self, Failed> {
-        let mut carried = carried.to_batch();
-        let end = SECTOR + carried.size();
+        let mut first_batch = Batch::default();
+        let end = SECTOR + first_batch.size();
+        // The file gets its final size now, so that later syncs need not update its length.
+        let size = usual_segment_size(options, number).max(end + batch_size);
+        let size = size.next_multiple_of(SECTOR);
 
-        // The file gets its final size now, so that later syncs need not update its length. At
-        // least half of the usual size is left free after the carried records. Otherwise, large
-        // carried records could fill the segment, and every commit would need a new one.
-        let usual_size = usual_segment_size(options, number);
-        let free = batch_size.max(usual_size / 2);
-        let size = usual_size.max(end + free).next_multiple_of(SECTOR);
-
-        let header = Header {
-            version: VERSION,
-            log_id: options.id,
-            number,
-            first_sequence,
-            file_size: size as u64,
-        };
+        let header = Header { log_id: options.id, number, first_sequence, file_size: size as u64 };
         let mut bytes = header.encode().to_vec();
-        bytes.extend(carried.encode(&header, SECTOR, first_sequence));
-        bytes.extend([header.filler(); SECTOR]);
+        bytes.extend(first_batch.encode(&header, SECTOR, first_sequence));
+        bytes.extend([FILLER; SECTOR]);
         let file = create_atomically(directory, &segment_name(number), &bytes, size)?;
         Ok(Self { header, file, end, filled_to: bytes.len() })
     }
@@ -184,7 +149,7 @@ impl Segment {
             return Ok(());
         }
         let target = size.min(offset + FILL_STEP);
-        self.file.write_at(&vec![self.header.filler(); target - self.filled_to], self.filled_to)?;
+        self.file.write_at(&vec![FILLER; target - self.filled_to], self.filled_to)?;
         self.file.sync()?;
         self.filled_to = target;
         Ok(())

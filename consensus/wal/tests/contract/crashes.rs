@@ -16,8 +16,6 @@ use crate::memory::wal::Wal;
 const ORDINARY: u8 = 1;
 const AFTER_CRASH: u8 = 2;
 const AFTER_ERROR: u8 = 3;
-/// Votes are carried records: the latest one is kept even when its segment is deleted.
-const VOTE: u8 = 200;
 
 /// Crashing the recovery as well is slow, so it is done for only one crash in this many.
 const CRASHES_PER_NESTED_CRASH: usize = 23;
@@ -39,15 +37,6 @@ struct OwnedRecord {
     body: Vec<u8>,
 }
 
-impl OwnedRecord {
-    fn as_record(&self) -> Record<'_> {
-        match self.kind {
-            VOTE => Record::carried(VOTE, &self.body),
-            kind => Record::new(kind, &self.body),
-        }
-    }
-}
-
 impl Model {
     /// Appends one record of each length, without a sync.
     fn append(&mut self, log: &Wal, kind: u8, lengths: &[usize]) -> Result<(), AppendError> {
@@ -57,7 +46,8 @@ impl Model {
             let body = (0..length).map(|offset| (offset * 7 + index) as u8).collect();
             self.records.push(OwnedRecord { kind, body });
         }
-        let records: Vec<_> = self.records[first..].iter().map(OwnedRecord::as_record).collect();
+        let records: Vec<_> =
+            self.records[first..].iter().map(|record| Record::new(kind, &record.body)).collect();
         log.append_lazy(&records)
     }
 
@@ -70,28 +60,26 @@ impl Model {
         Ok(())
     }
 
-    /// Writes forced, lazy and carried records, creates and deletes segments, and shuts down.
+    /// Writes forced and lazy records, creates and deletes segments, and shuts down.
     ///
     /// The lengths are arbitrary. They make batches of one to four sectors, in segments of eight.
     fn run_workload(&mut self, log: Wal) -> Result<(), Box<dyn Error>> {
-        self.force(&log, VOTE, &[20])?;
+        self.force(&log, ORDINARY, &[20])?;
         self.force(&log, ORDINARY, &[280, 290, 10, 20])?;
         self.append(&log, ORDINARY, &[30, 40])?;
         self.force(&log, ORDINARY, &[200, 280, 280])?;
-        self.force(&log, VOTE, &[30])?;
+        self.force(&log, ORDINARY, &[30])?;
         self.force(&log, ORDINARY, &[600, 280, 5])?;
         self.append(&log, ORDINARY, &[0])?;
 
         self.released = self.records.len() - 5;
         log.release(self.released as u64)?;
         self.force(&log, ORDINARY, &[280, 280, 280, 280, 280])?;
-        self.force(&log, VOTE, &[10])?;
+        self.force(&log, ORDINARY, &[10])?;
         self.force(&log, ORDINARY, &[1500])?;
         self.force(&log, ORDINARY, &[1500])?;
 
-        // Each call deletes one segment.
         self.released = self.records.len();
-        log.release(self.released as u64)?;
         log.release(self.released as u64)?;
         self.append(&log, ORDINARY, &[100])?;
 
@@ -119,9 +107,6 @@ impl Model {
         assert!(replayed.is_sorted_by(|earlier, later| earlier < later), "{replayed:?}");
         for sequence in self.released.max(1)..=last {
             assert!(replayed.contains(&sequence), "{sequence} is missing from {replayed:?}");
-        }
-        if let Some(index) = self.records[..last].iter().rposition(|record| record.kind == VOTE) {
-            assert!(replayed.contains(&(index + 1)), "the carried record was lost");
         }
 
         self.records.truncate(last);
@@ -246,7 +231,6 @@ fn a_failed_log_rejects_all_calls_and_unlocks_its_directory() {
         log.append_lazy(&records).unwrap_err();
         log.force(&[]).unwrap_err();
         log.release(1).unwrap_err();
-        assert_eq!(log.counts().durable, 0);
         assert_eq!(disk.calls(), calls, "nothing is retried");
 
         let (reopened, _) = disk.open(|_| ()).expect("the directory is unlocked");
@@ -286,7 +270,7 @@ fn corruption_never_causes_a_panic_or_a_wrong_record() {
     let disk = Disk::default();
     let mut model = Model::default();
     let log = model.open(&disk).unwrap();
-    model.force(&log, VOTE, &[20]).unwrap();
+    model.force(&log, ORDINARY, &[20]).unwrap();
     for lengths in [&[280, 280, 100, 900][..], &[700, 700, 10], &[280, 280, 980], &[10, 20]] {
         model.force(&log, ORDINARY, lengths).unwrap();
     }
@@ -318,10 +302,10 @@ fn after_a_clean_shutdown_every_flipped_bit_is_reported() {
 
     // One bit is flipped in each byte that is in use. The rest of each sector is padding.
     let header = 0..48;
-    let carried_batch = 512..544;
+    let empty_batch = 512..544;
     let forced_batch = 1024..1338;
     let lazy_batch = 1536..1874;
-    for offset in header.chain(carried_batch).chain(forced_batch).chain(lazy_batch) {
+    for offset in header.chain(empty_batch).chain(forced_batch).chain(lazy_batch) {
         let corrupted = disk.after_restart();
         corrupted.edit("00000000000000000001.wal", |bytes| bytes[offset] ^= 0b100);
         let opened = corrupted.open(|_| ());
@@ -335,7 +319,7 @@ fn after_a_clean_shutdown_every_flipped_bit_is_reported() {
 
 #[test]
 fn a_batch_is_only_valid_where_it_was_written() {
-    let header = Header { version: 2, log_id: 1, number: 1, first_sequence: 1, file_size: 4096 };
+    let header = Header { log_id: 1, number: 1, first_sequence: 1, file_size: 4096 };
     let mut batch = Batch::default();
     batch.push(&Record::new(1, b"body"));
     let bytes = batch.encode(&header, 1024, header.first_sequence);

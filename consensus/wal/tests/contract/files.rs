@@ -7,7 +7,7 @@
 //! | Offset | Contents |
 //! |---|---|
 //! | 0 | the header |
-//! | 512 | the batch of carried records, which outlive deleted segments |
+//! | 512 | an empty batch |
 //! | 1024, 2048, 3072 | one batch each, with one record |
 //!
 //! The fourth and last segment has only two records. They are followed by the *seal*, an empty batch
@@ -85,6 +85,11 @@ fn files(directory: &Path) -> BTreeMap<String, Vec<u8>> {
     files
 }
 
+fn is_written(directory: &TempDir, body: &[u8]) -> bool {
+    let files = files(directory.path());
+    files.values().any(|bytes| bytes.windows(body.len()).any(|window| window == body))
+}
+
 /// Checks that opening fails with a message that contains `expected`, and changes no file.
 fn assert_rejected(directory: &Path, expected: &str) {
     let before = files(directory);
@@ -130,7 +135,6 @@ fn the_records_of_concurrent_callers_are_replayed_in_order() {
             });
         }
     });
-    assert_eq!(log.counts().durable, total_records);
     drop(log);
 
     let mut entries = Vec::new();
@@ -160,67 +164,45 @@ fn the_records_of_concurrent_callers_are_replayed_in_order() {
 fn a_lazy_record_becomes_durable_with_the_next_force_or_on_drop() {
     let (directory, log) = create(&OPTIONS);
     log.append_lazy(&[Record::new(1, b"lazy")]).unwrap();
-    assert_eq!(log.counts().durable, 0);
-    assert_eq!(log.counts().syncs, 0);
+    assert!(!is_written(&directory, b"lazy"));
 
-    let last = log.force(&[Record::new(2, b"forced")]).unwrap();
-    assert_eq!(last, 2);
-
-    log.append_lazy(&[Record::new(1, b"lazy")]).unwrap();
-    let last = log.force(&[]).unwrap();
-    assert_eq!(last, 3);
-    assert_eq!(log.counts().durable, 3);
-    assert_eq!(log.counts().syncs, 2);
+    assert_eq!(log.force(&[]).unwrap(), 1);
+    assert!(is_written(&directory, b"lazy"));
 
     log.append_lazy(&[Record::new(1, b"lazy")]).unwrap();
     drop(log);
-    assert_eq!(recover(directory.path()).last, 4);
+    assert_eq!(recover(directory.path()).last, 2);
 }
 
 #[test]
 fn lazy_records_do_not_accumulate_in_memory() {
-    let (_directory, log) = create(&Options::new(1));
+    let (directory, log) = create(&Options::new(1));
 
     // These records have 1 MiB each, and the log commits once more than 4 MiB are waiting.
     for _ in 0..10 {
-        log.append_lazy(&[Record::new(1, &vec![0; 1 << 20])]).unwrap();
+        log.append_lazy(&[Record::new(1, &vec![b'x'; 1 << 20])]).unwrap();
     }
-    assert!(log.counts().durable >= 5, "{:?}", log.counts());
+    assert!(is_written(&directory, b"xxxxxxxx"));
 }
 
 #[test]
-fn release_deletes_segments_but_keeps_the_latest_carried_record_of_each_kind() {
-    let (directory, log) = create(&OPTIONS);
-    let directory = directory.path();
-    let filler = [Record::new(9, &[0; 900])];
+fn release_deletes_the_segments_that_have_only_earlier_records() {
+    let sample = sample();
+    let directory = sample.path();
+    let (log, _) = Wal::open(directory, &OPTIONS, |_| ()).unwrap();
 
-    // Records 1 to 3 are carried, and the third replaces the first. Records 4 to 13 are filler.
-    log.force(&[Record::carried(1, b"old"), Record::carried(2, b"other")]).unwrap();
-    log.force(&[Record::carried(1, b"vote")]).unwrap();
-    force_repeatedly(&log, 10, &filler);
-
-    log.release(0).unwrap();
-    assert!(directory.join(segment_name(1)).exists(), "no record has been released yet");
-
-    let file_count = files(directory).len();
+    log.release(3).unwrap();
+    assert!(directory.join(segment_name(1)).exists(), "it has record 3");
     log.release(u64::MAX).unwrap();
-    assert_eq!(files(directory).len(), file_count - 1, "each commit deletes one segment");
-
-    // These calls release nothing more, but each of them is a commit.
-    for _ in 0..file_count {
-        log.release(0).unwrap();
-    }
     assert_eq!(files(directory).len(), 3, "one segment, `newest` and `lock`");
 
-    // `u64::MAX` has released only the records that existed then, so these must be kept.
-    force_repeatedly(&log, 10, &filler);
+    // `u64::MAX` has released only the 11 records that existed then, so these must be kept.
+    force_repeatedly(&log, 10, &[Record::new(9, &[0; 900])]);
     drop(log);
 
     let mut replayed = Vec::new();
-    Wal::open(directory, &OPTIONS, |entry| replayed.push((entry.sequence, entry.kind))).unwrap();
-    assert_eq!(replayed[..2], [(2, 2), (3, 1)], "records 2 and 3 are the latest of their kinds");
-    let after_release = replayed.iter().filter(|(sequence, _)| *sequence > 13).count();
-    assert_eq!(after_release, 10);
+    Wal::open(directory, &OPTIONS, |entry| replayed.push(entry.sequence)).unwrap();
+    assert_eq!(replayed, Vec::from_iter(12..=21));
 }
 
 #[test]
@@ -231,18 +213,6 @@ fn segments_double_in_size_up_to_the_limit() {
     // The limit is rounded up to a whole number of 512-byte sectors.
     let size = |number| fs::metadata(directory.path().join(segment_name(number))).unwrap().len();
     assert_eq!([1, 2, 3, 4].map(size), [1 << 16, 1 << 17, 200_192, 200_192]);
-}
-
-#[test]
-fn a_large_carried_record_does_not_force_a_new_segment_per_commit() {
-    let (directory, log) = create(&Options { max_record: 5000, ..OPTIONS });
-    log.force(&[Record::carried(1, &[0; 5000])]).unwrap();
-
-    // The carried record is larger than a usual segment, and is copied into every new one.
-    force_repeatedly(&log, 12, &[Record::new(2, b"")]);
-
-    let file_count = files(directory.path()).len();
-    assert!(file_count < 8, "12 commits left {file_count} files");
 }
 
 #[test]
@@ -314,35 +284,6 @@ fn a_segment_under_the_wrong_name_is_rejected() {
 }
 
 #[test]
-fn a_log_of_version_1_can_be_read_and_continued() {
-    // This is a segment of version 1 with one record of kind 7. The rest is zeros.
-    let header = b"cookbwal\x01\0\0\0\xb4\x91\xc1\xff\xfe\xca\0\0\0\0\0\0\x01\0\0\0\0\0\0\0\x01\0\0\0\0\0\0\0\0\x10";
-    let carried = b"btch\x29\x25\xb0\xff\x01\0\0\0\0\0\0\0\0\x02";
-    let batch =
-        b"btch\xae\xc5\x8e\x09\x01\0\0\0\0\0\0\0\0\x04\0\0\0\0\0\0\x06\0\0\0\x01\0\0\0\0\0\0\0\x07";
-    // The format version in the manifest was optional.
-    let manifests: [&[u8]; 2] = [b"\x01\0\0\0\0\0\0\0", b"\x01\0\0\0\0\0\0\0\x01\0\0\0"];
-
-    for manifest in manifests {
-        let directory = tempdir().unwrap();
-        let directory = directory.path();
-        fs::write(directory.join("newest"), manifest).unwrap();
-        fs::write(directory.join(segment_name(1)), [0; 4096]).unwrap();
-        overwrite(directory, 1, 0, header);
-        overwrite(directory, 1, 512, carried);
-        overwrite(directory, 1, 1024, batch);
-
-        // These records fill the old segment and begin a new one.
-        for sequence in 2..10 {
-            let (log, recovery) =
-                Wal::open(directory, &OPTIONS, |entry| assert_eq!(entry.kind, 7)).unwrap();
-            assert_eq!(recovery.torn_write, None);
-            assert_eq!(log.force(&[Record::new(7, b"")]).unwrap(), sequence);
-        }
-    }
-}
-
-#[test]
 fn a_torn_write_is_removed_and_reported_once() {
     let directory = sample();
     // Replace the seal with a batch of which only the second sector has been written.
@@ -408,16 +349,16 @@ fn a_log_with_another_id_is_rejected() {
 
 #[test]
 fn a_file_with_an_unknown_format_version_is_rejected() {
-    for file in [segment_name(4), "newest".to_owned()] {
+    for (file, version) in [(segment_name(4), 1), ("newest".to_owned(), 9)] {
         let directory = sample();
         let path = directory.path().join(&file);
         let mut bytes = fs::read(&path).unwrap();
         // Both files store the version in bytes 8 to 11.
         assert_eq!(bytes[8..12], 2_u32.to_le_bytes());
 
-        bytes[8] = 9;
+        bytes[8] = version;
         fs::write(path, bytes).unwrap();
-        assert_rejected(directory.path(), &format!("{file} has format version 9"));
+        assert_rejected(directory.path(), &format!("{file} has format version {version}"));
     }
 }
 

@@ -193,7 +193,7 @@ impl Disk {
             Some(Fault::Panic { at_call }) if at_call == index => panic!("an injected panic"),
             _ => return Ok(action(&mut state)),
         };
-        Err(Failed::new(call, Path::new(path), kind.into()))
+        Err(Failed::new(call, Path::new(path), &kind.into()))
     }
 }
 

@@ -29,6 +29,9 @@ fn acknowledged_records_are_durable_and_callers_share_fsyncs() {
     let schedules = holds(2, || {
         let disk = Disk::default();
         let (log, _) = disk.open(|_| ()).unwrap();
+        let syncs = || disk.calls().iter().filter(|call| **call == "sync").count();
+        log.force(&[Record::new(1, b"prepares the free space")]).unwrap();
+        let syncs_before = syncs();
         let force = |body| {
             log.force(&[Record::new(1, body)]).unwrap();
             assert!(disk.is_durable(body), "the record was acknowledged too early");
@@ -41,7 +44,7 @@ fn acknowledged_records_are_durable_and_callers_share_fsyncs() {
         });
 
         // Three callers with fewer than three syncs must have shared one.
-        if log.counts().syncs < 3 {
+        if syncs() - syncs_before < 3 {
             SCHEDULES_WITH_SHARED_FSYNC.fetch_add(1, Relaxed);
         }
     });
@@ -58,7 +61,7 @@ fn concurrent_forces_and_a_release_all_return() {
             scope.spawn(|| log.release(1).unwrap());
             log.force(&[Record::new(1, b"")]).unwrap();
         });
-        assert_eq!(log.counts().durable, 2);
+        assert_eq!(log.force(&[]).unwrap(), 2);
     });
     assert!(schedules > 100);
 }
