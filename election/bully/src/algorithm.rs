@@ -11,8 +11,6 @@ use std::time::Duration;
 const MIN_TIMEOUT: Duration = Duration::from_millis(1);
 /// This limit keeps deadlines from overflowing the clock.
 const MAX_TIMEOUT: Duration = Duration::from_hours(24);
-/// No real epoch reaches this. A greater one is ignored, so that adding one cannot overflow.
-const MAX_EPOCH: u64 = u64::MAX / 2;
 /// While this many messages are waiting to be sent, incoming messages are dropped.
 const OUTBOX_CAPACITY: usize = 1_000;
 
@@ -117,7 +115,6 @@ impl State {
     /// - If `cluster` does not contain `id`, or contains any id twice.
     /// - If `heartbeat_interval` is less than a millisecond.
     /// - If `election_timeout` is less than twice `heartbeat_interval`, or more than a day.
-    /// - If `saved` is `u64::MAX`, because there is no greater epoch to lead in.
     pub fn new(config: Config, saved: u64) -> Self {
         let Config { id, cluster, heartbeat_interval, election_timeout } = config;
         let distinct: BTreeSet<_> = cluster.iter().collect();
@@ -129,7 +126,6 @@ impl State {
             "use an `election_timeout` of at least twice the `heartbeat_interval`"
         );
         assert!(election_timeout <= MAX_TIMEOUT, "use an `election_timeout` of at most a day");
-        assert!(saved < u64::MAX, "restore the saved epoch, because u64::MAX is corrupt");
 
         Self {
             id,
@@ -162,8 +158,7 @@ impl State {
 
     /// Handles a message from another node.
     ///
-    /// It is ignored if it comes from outside the cluster, is meant for another node, or has an
-    /// epoch above `u64::MAX / 2`.
+    /// It is ignored if it comes from outside the cluster, or is meant for another node.
     pub fn receive(&mut self, now: Duration, message: Message) {
         let Message { from, to, body } = message;
         if to != self.id || self.outbox.len() >= OUTBOX_CAPACITY {
@@ -174,7 +169,7 @@ impl State {
         match body {
             Body::Election if is_lower => self.on_election(now, from),
             Body::Ok if is_higher => self.on_ok(now),
-            Body::Coordinator { epoch } if is_higher && epoch <= MAX_EPOCH => {
+            Body::Coordinator { epoch } if is_higher => {
                 self.on_coordinator(now, Token { epoch, id: from });
             }
             Body::Stale { seen } if is_lower => self.token_rejected(now, seen),
@@ -186,7 +181,7 @@ impl State {
     ///
     /// A leader steps down and starts an election, in which it can win a greater token.
     pub fn token_rejected(&mut self, now: Duration, seen: Token) {
-        if self.role == Role::Follower || seen <= self.greatest || seen.epoch > MAX_EPOCH {
+        if self.role == Role::Follower || seen <= self.greatest {
             return;
         }
         self.greatest = seen;

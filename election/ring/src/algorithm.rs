@@ -12,9 +12,6 @@ use std::time::Duration;
 const MIN_TIMEOUT: Duration = Duration::from_millis(1);
 /// This limit keeps deadlines from overflowing the clock.
 const MAX_TIMEOUT: Duration = Duration::from_hours(24);
-/// No real epoch or sequence number reaches this. A greater one is ignored, so that adding one
-/// cannot overflow.
-const MAX_COUNTER: u64 = u64::MAX / 2;
 /// While this many messages are waiting to be sent, incoming messages are dropped.
 const OUTBOX_CAPACITY: usize = 1_000;
 
@@ -123,7 +120,6 @@ impl State {
     /// - If `cluster` does not contain `id`, or contains any id twice.
     /// - If `heartbeat_interval` or the wait for `Ack` is less than a millisecond.
     /// - If `election_timeout` is less than twice `heartbeat_interval`, or more than a day.
-    /// - If `saved` is `u64::MAX`, because there is no greater epoch to lead in.
     pub fn new(config: Config, saved: u64) -> Self {
         let Config { id, cluster, heartbeat_interval, election_timeout } = config;
         let distinct: BTreeSet<_> = cluster.iter().collect();
@@ -137,7 +133,6 @@ impl State {
             "use an `election_timeout` of at least twice the `heartbeat_interval`"
         );
         assert!(election_timeout <= MAX_TIMEOUT, "use an `election_timeout` of at most a day");
-        assert!(saved < u64::MAX, "restore the saved epoch, because u64::MAX is corrupt");
 
         // Even if every hop times out, a heartbeat is late by only half of the allowed delay.
         let allowed_delay = election_timeout.saturating_sub(heartbeat_interval);
@@ -154,7 +149,7 @@ impl State {
             heartbeat_interval,
             election_timeout,
             ack_timeout,
-            greatest: Claim::candidate(saved + 1, id),
+            greatest: Claim::candidate(saved.strict_add(1), id),
             claim_deadline: Duration::ZERO,
             pending_ack: None,
             last_won_epoch: saved,
@@ -184,8 +179,7 @@ impl State {
 
     /// Handles a message from another node.
     ///
-    /// It is ignored if it comes from outside the ring, is meant for another node, or has an
-    /// epoch above `u64::MAX / 2`.
+    /// It is ignored if it comes from outside the ring, or is meant for another node.
     pub fn receive(&mut self, now: Duration, message: Message) {
         let Message { from, to, body } = message;
         if to != self.id || !self.successors.contains(&from) || self.outbox.len() >= OUTBOX_CAPACITY
@@ -203,7 +197,7 @@ impl State {
     ///
     /// A leader steps down and starts an election, in which it can win a greater token.
     pub fn token_rejected(&mut self, now: Duration, seen: Token) {
-        if self.owns_greatest_claim() && seen > self.greatest.token && seen.epoch <= MAX_COUNTER {
+        if self.owns_greatest_claim() && seen > self.greatest.token {
             self.become_candidate(now, seen.epoch.strict_add(1));
         }
     }
@@ -306,8 +300,7 @@ impl State {
 
     /// Returns whether a node of this ring could have made the claim.
     fn is_possible(&self, claim: Claim) -> bool {
-        let is_member = claim.token.id == self.id || self.successors.contains(&claim.token.id);
-        is_member && claim.token.epoch <= MAX_COUNTER && claim.sequence <= MAX_COUNTER
+        claim.token.id == self.id || self.successors.contains(&claim.token.id)
     }
 
     fn owns_greatest_claim(&self) -> bool {

@@ -117,18 +117,6 @@ fn messages_from_outside_the_cluster_or_for_another_node_are_ignored() {
 }
 
 #[test]
-fn an_epoch_that_could_overflow_is_ignored() {
-    let mut state = State::new(config(2, &[1, 2, 3], MAX_DELAY), 0);
-    let before = state.clone();
-
-    let epoch = u64::MAX;
-    let seen = Token { epoch, id: 1 };
-    state.receive(ms(0), Message { from: 3, to: 2, body: Body::Coordinator { epoch } });
-    state.receive(ms(0), Message { from: 1, to: 2, body: Body::Stale { seen } });
-    assert_eq!(state, before);
-}
-
-#[test]
 #[should_panic(expected = "including node 9")]
 fn a_node_must_be_in_its_cluster() {
     State::new(config(9, &NODE_IDS, MAX_DELAY), 0);
@@ -157,10 +145,4 @@ fn an_election_timeout_that_would_overflow_the_clock_is_rejected() {
 #[should_panic(expected = "only once")]
 fn a_duplicate_id_is_rejected() {
     State::new(config(1, &[1, 2, 2], MAX_DELAY), 0);
-}
-
-#[test]
-#[should_panic(expected = "restore the saved epoch")]
-fn a_saved_epoch_that_has_no_successor_is_rejected() {
-    State::new(config(1, &NODE_IDS, MAX_DELAY), u64::MAX);
 }

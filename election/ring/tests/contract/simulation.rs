@@ -86,15 +86,12 @@ fn messages_from_outside_the_ring_or_for_another_node_are_ignored() {
 }
 
 #[test]
-fn an_unknown_candidate_and_numbers_that_could_overflow_are_ignored() {
+fn an_unknown_candidate_is_ignored() {
     let mut state = State::new(config(2, &[1, 2, 3], MAX_DELAY), 0);
     let before = state.clone();
 
-    for (epoch, id, sequence) in [(7, 99, 1), (u64::MAX, 3, 1), (7, 2, u64::MAX)] {
-        let claim = Claim { token: Token { epoch, id }, elected: true, sequence };
-        state.receive(ms(0), Message { from: 1, to: 2, body: Body::Claim(claim) });
-    }
-    state.token_rejected(ms(0), Token { epoch: u64::MAX, id: 3 });
+    let claim = Claim { token: Token { epoch: 7, id: 99 }, elected: true, sequence: 1 };
+    state.receive(ms(0), Message { from: 1, to: 2, body: Body::Claim(claim) });
     assert_eq!(state, before);
 }
 
@@ -134,10 +131,4 @@ fn an_election_timeout_that_would_overflow_the_clock_is_rejected() {
 #[should_panic(expected = "only once")]
 fn a_duplicate_id_is_rejected() {
     State::new(config(1, &[1, 2, 2], MAX_DELAY), 0);
-}
-
-#[test]
-#[should_panic(expected = "restore the saved epoch")]
-fn a_saved_epoch_that_has_no_successor_is_rejected() {
-    State::new(config(1, &NODE_IDS, MAX_DELAY), u64::MAX);
 }
