@@ -48,6 +48,15 @@ impl Connection {
         Ok(Self(BufReader::new(stream)))
     }
 
+    /// Returns whether the other end, which must never send anything, is still connected.
+    fn is_open(&self) -> io::Result<bool> {
+        let stream = self.0.get_ref();
+        stream.set_nonblocking(true)?;
+        let peeked = stream.peek(&mut [0]);
+        stream.set_nonblocking(false)?;
+        Ok(peeked.is_err_and(|error| error.kind() == ErrorKind::WouldBlock))
+    }
+
     fn write(&mut self, message: &impl Serialize) -> io::Result<()> {
         let mut frame = serde_json::to_vec(message)?;
         frame.push(b'\n');
@@ -127,9 +136,10 @@ fn deliver(
     address: SocketAddr,
     message: &impl Serialize,
 ) -> io::Result<Connection> {
+    // If the peer has restarted, a write to the old connection would succeed but never arrive.
     let mut connection = match connection {
-        Some(connection) => connection,
-        None => Connection::open(address, Duration::from_millis(500))?,
+        Some(connection) if connection.is_open().unwrap_or(false) => connection,
+        _ => Connection::open(address, Duration::from_millis(500))?,
     };
     connection.write(message)?;
     Ok(connection)

@@ -1,6 +1,6 @@
 //! What the examples rely on: bad input closes one connection, and a dead peer blocks no sender.
 
-use std::io::{ErrorKind, Read, Write};
+use std::io::{BufRead, BufReader, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::mpsc;
 use std::thread;
@@ -69,4 +69,27 @@ fn sending_to_a_dead_peer_does_not_block_and_reaches_it_once_it_listens() {
         received.recv_timeout(Duration::from_millis(10)).is_ok_and(|text| text == "now it listens")
     });
     assert!(arrived);
+}
+
+#[test]
+fn no_message_to_a_restarted_peer_is_lost() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let peer = Peer::new(listener.local_addr().unwrap());
+    let (sender, received) = mpsc::sync_channel(1);
+    thread::spawn(move || {
+        // This closes each connection after two messages, which looks to the sender like a restart.
+        for stream in listener.incoming() {
+            let lines = BufReader::new(stream.unwrap()).lines();
+            let messages: Vec<_> = lines.take(2).map(Result::unwrap).collect();
+            #[expect(clippy::disallowed_methods, reason = "no event says when the close arrives")]
+            thread::sleep(Duration::from_millis(100));
+            sender.send(messages).unwrap();
+        }
+    });
+
+    for _ in 0..3 {
+        peer.send(1);
+        peer.send(2);
+        assert_eq!(received.recv_timeout(TIMEOUT).unwrap(), ["1", "2"]);
+    }
 }
