@@ -5,6 +5,9 @@
 //! it was written. Since only one node writes in an epoch, two logs that have the same epoch at
 //! some position are identical up to that position. One comparison therefore tells a replica
 //! whether new entries fit onto its log.
+//!
+//! Only one batch of entries is on its way to a replica at a time, and later writes wait for its
+//! acknowledgement. A slow replica therefore gets larger batches, and a dead one only heartbeats.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
@@ -32,11 +35,13 @@ pub enum Message<C> {
     Append {
         /// The sender's epoch.
         epoch: Epoch,
+        /// How often the primary has had to send this replica entries again.
+        attempt: u64,
         /// The length of the prefix, which is the part of the log before `entries`.
         prefix_len: usize,
         /// The epoch of the last entry of the prefix, or 0 if the prefix is empty.
         prefix_epoch: Epoch,
-        /// All entries that follow the prefix.
+        /// All entries that follow the prefix, or none in a heartbeat.
         entries: Vec<Entry<C>>,
     },
     /// A replica acknowledges an `Append`.
@@ -50,6 +55,8 @@ pub enum Message<C> {
     Reject {
         /// The sender's epoch.
         epoch: Epoch,
+        /// The `attempt` of the rejected message.
+        attempt: u64,
         /// The prefix length that the primary should try next.
         retry_from: usize,
     },
@@ -109,11 +116,21 @@ enum Role {
         primary: Option<NodeId>,
     },
     Primary {
-        /// The number of entries that each replica has acknowledged in this epoch.
-        acked: BTreeMap<NodeId, usize>,
+        replicas: BTreeMap<NodeId, Replica>,
         /// The sender and number of each forwarded write that was accepted in this epoch.
         forwarded: BTreeSet<(NodeId, u64)>,
     },
+}
+
+/// What the primary knows about a replica in this epoch.
+#[derive(Clone, Copy, Debug)]
+struct Replica {
+    /// The number of entries that it has acknowledged.
+    acked: usize,
+    /// The length of the log when the replica was added, or was last sent entries.
+    sent: usize,
+    /// The number of rejections after which it was sent entries again.
+    attempt: u64,
 }
 
 impl<C: Clone> Node<C> {
@@ -147,9 +164,10 @@ impl<C: Clone> Node<C> {
             return Err(StaleEpoch);
         }
 
-        let replicas = nodes.into_iter().filter(|id| *id != self.id);
-        let acked = replicas.map(|id| (id, 0)).collect();
-        self.role = Role::Primary { acked, forwarded: BTreeSet::new() };
+        let replica = Replica { acked: 0, sent: self.log.len(), attempt: 0 };
+        let others = nodes.into_iter().filter(|id| *id != self.id);
+        let replicas = others.map(|id| (id, replica)).collect();
+        self.role = Role::Primary { replicas, forwarded: BTreeSet::new() };
         self.epoch = epoch;
         self.synced_epoch = epoch;
         self.heartbeat();
@@ -164,9 +182,10 @@ impl<C: Clone> Node<C> {
     ///
     /// If this node is not the primary.
     pub fn add_replica(&mut self, replica: NodeId) -> Result<(), NotPrimary> {
-        let Role::Primary { acked, .. } = &mut self.role else { return Err(NotPrimary) };
+        let Role::Primary { replicas, .. } = &mut self.role else { return Err(NotPrimary) };
         if replica != self.id {
-            acked.entry(replica).or_insert(0);
+            let sent = self.log.len();
+            replicas.entry(replica).or_insert(Replica { acked: 0, sent, attempt: 0 });
         }
         self.heartbeat();
         Ok(())
@@ -180,17 +199,11 @@ impl<C: Clone> Node<C> {
     ///
     /// If this node is not the primary.
     pub fn write(&mut self, command: C) -> Result<usize, NotPrimary> {
-        let Role::Primary { acked, .. } = &self.role else { return Err(NotPrimary) };
-        let previous_len = self.log.len();
-        self.log.push(Entry { epoch: self.epoch, command });
-
-        // A replica that is behind gets the entry after its next reply, so a dead replica does not
-        // cause ever larger messages.
-        for (replica, acked_len) in acked {
-            if *acked_len == previous_len {
-                self.outbox.push((*replica, self.append_message(previous_len)));
-            }
+        if !self.is_primary() {
+            return Err(NotPrimary);
         }
+        self.log.push(Entry { epoch: self.epoch, command });
+        self.send_new_entries();
         Ok(self.log.len())
     }
 
@@ -225,7 +238,9 @@ impl<C: Clone> Node<C> {
     /// a later primary may put another write there.
     pub fn ack_count(&self, position: usize) -> usize {
         match &self.role {
-            Role::Primary { acked, .. } => acked.values().filter(|len| **len >= position).count(),
+            Role::Primary { replicas, .. } => {
+                replicas.values().filter(|replica| replica.acked >= position).count()
+            }
             Role::Replica { .. } => 0,
         }
     }
@@ -245,13 +260,14 @@ impl<C: Clone> Node<C> {
         Progress { epoch: self.synced_epoch, len: self.log.len() }
     }
 
-    /// Asks every replica whether it is up to date. On a replica, this does nothing.
+    /// Asks every replica whether it has all that it was sent. On a replica, this does nothing.
     ///
     /// Call this periodically, because it is what recovers from lost messages.
     pub fn heartbeat(&mut self) {
-        let Role::Primary { acked, .. } = &self.role else { return };
-        for replica in acked.keys() {
-            self.outbox.push((*replica, self.append_message(self.log.len())));
+        let Role::Primary { replicas, .. } = &self.role else { return };
+        for (id, replica) in replicas {
+            // Asking about entries that have not been sent yet would cause a needless rejection.
+            self.outbox.push((*id, replica.append_message(self.epoch, &self.log, replica.sent)));
         }
     }
 
@@ -273,20 +289,23 @@ impl<C: Clone> Node<C> {
         }
         if epoch < self.epoch {
             // The rejection makes the old primary step down. Other stale messages are dropped.
-            if matches!(message, Message::Append { .. }) {
-                self.outbox.push((from, Message::Reject { epoch: self.epoch, retry_from: 0 }));
+            if let Message::Append { attempt, .. } = message {
+                let reject = Message::Reject { epoch: self.epoch, attempt, retry_from: 0 };
+                self.outbox.push((from, reject));
             }
             return;
         }
 
         match message {
-            Message::Append { prefix_len, prefix_epoch, entries, .. } => {
+            Message::Append { attempt, prefix_len, prefix_epoch, entries, .. } => {
                 self.role = Role::Replica { primary: Some(from) };
-                let reply = self.on_append(prefix_len, prefix_epoch, entries);
+                let reply = self.on_append(attempt, prefix_len, prefix_epoch, entries);
                 self.outbox.push((from, reply));
             }
             Message::Ack { len, .. } => self.on_ack(from, len),
-            Message::Reject { retry_from, .. } => self.on_reject(from, retry_from),
+            Message::Reject { attempt, retry_from, .. } => {
+                self.on_reject(from, attempt, retry_from)
+            }
             Message::Forward { number, command, .. } => self.on_forward(from, number, command),
         }
     }
@@ -294,17 +313,18 @@ impl<C: Clone> Node<C> {
     /// Merges the primary's entries into the log and returns the reply.
     fn on_append(
         &mut self,
+        attempt: u64,
         prefix_len: usize,
         prefix_epoch: Epoch,
         entries: Vec<Entry<C>>,
     ) -> Message<C> {
-        if self.prefix_epoch(prefix_len) != Some(prefix_epoch) {
+        if self.log.get(..prefix_len).map(last_epoch) != Some(prefix_epoch) {
             // The last entry of the prefix is missing here, or is not the primary's.
             self.log.truncate(prefix_len - 1);
             // Stepping back by the size of this message doubles the next one. The point where the
             // logs diverge is therefore found in a logarithmic number of round trips.
             let retry_from = prefix_len.saturating_sub(entries.len()).min(self.log.len());
-            return Message::Reject { epoch: self.epoch, retry_from };
+            return Message::Reject { epoch: self.epoch, attempt, retry_from };
         }
 
         // Matching entries are left alone, so that a late message cannot shorten the log.
@@ -317,8 +337,8 @@ impl<C: Clone> Node<C> {
             }
         }
 
-        // The message reached to the end of the primary's log. Entries from an earlier epoch beyond
-        // that point were lost in the failover.
+        // Every message reaches at least as far as the primary's log did at its promotion. Entries
+        // from an earlier epoch beyond that point were lost in the failover.
         if self.log.get(len).is_some_and(|ours| ours.epoch < self.epoch) {
             self.log.truncate(len);
         }
@@ -327,26 +347,26 @@ impl<C: Clone> Node<C> {
         Message::Ack { epoch: self.epoch, len }
     }
 
-    fn on_ack(&mut self, replica: NodeId, len: usize) {
-        let Role::Primary { acked, .. } = &mut self.role else { return };
-        let Some(acked_len) = acked.get_mut(&replica) else { return };
+    fn on_ack(&mut self, from: NodeId, len: usize) {
+        let Role::Primary { replicas, .. } = &mut self.role else { return };
+        let Some(replica) = replicas.get_mut(&from) else { return };
         // A late or duplicated acknowledgement says nothing new.
-        if len <= *acked_len {
+        replica.acked = replica.acked.max(len);
+        self.send_new_entries();
+    }
+
+    fn on_reject(&mut self, from: NodeId, attempt: u64, retry_from: usize) {
+        let Role::Primary { replicas, .. } = &mut self.role else { return };
+        let Some(replica) = replicas.get_mut(&from) else { return };
+        // All heartbeats behind a lost message are rejected, but one new attempt is enough.
+        if attempt != replica.attempt {
             return;
         }
 
-        *acked_len = len;
-        if len < self.log.len() {
-            self.outbox.push((replica, self.append_message(len)));
-        }
-    }
-
-    fn on_reject(&mut self, replica: NodeId, retry_from: usize) {
-        let Role::Primary { acked, .. } = &self.role else { return };
-        if acked.contains_key(&replica) {
-            let prefix_len = retry_from.min(self.log.len());
-            self.outbox.push((replica, self.append_message(prefix_len)));
-        }
+        replica.attempt += 1;
+        replica.sent = self.log.len();
+        let prefix_len = retry_from.max(replica.acked).min(self.log.len());
+        self.outbox.push((from, replica.append_message(self.epoch, &self.log, prefix_len)));
     }
 
     fn on_forward(&mut self, replica: NodeId, number: u64, command: C) {
@@ -357,21 +377,40 @@ impl<C: Clone> Node<C> {
         }
     }
 
-    /// Builds a message with everything after the first `prefix_len` entries.
-    fn append_message(&self, prefix_len: usize) -> Message<C> {
-        Message::Append {
-            epoch: self.epoch,
-            prefix_len,
-            prefix_epoch: self.prefix_epoch(prefix_len).expect("the prefix is part of the log"),
-            entries: self.log[prefix_len..].to_vec(),
+    /// Sends the rest of the log to each replica that has acknowledged its previous batch.
+    fn send_new_entries(&mut self) {
+        let Role::Primary { replicas, .. } = &mut self.role else { return };
+        for (id, replica) in replicas {
+            if replica.acked == replica.sent && replica.sent < self.log.len() {
+                replica.sent = self.log.len();
+                let message = replica.append_message(self.epoch, &self.log, replica.acked);
+                self.outbox.push((*id, message));
+            }
         }
     }
+}
 
-    /// Returns the epoch in which the first `len` entries end, or `None` if the log is shorter.
-    fn prefix_epoch(&self, len: usize) -> Option<Epoch> {
-        let prefix = self.log.get(..len)?;
-        Some(prefix.last().map_or(0, |entry| entry.epoch))
+impl Replica {
+    /// Builds a message with the entries from `prefix_len` up to `sent`.
+    fn append_message<C: Clone>(
+        &self,
+        epoch: Epoch,
+        log: &[Entry<C>],
+        prefix_len: usize,
+    ) -> Message<C> {
+        Message::Append {
+            epoch,
+            attempt: self.attempt,
+            prefix_len,
+            prefix_epoch: last_epoch(&log[..prefix_len]),
+            entries: log[prefix_len..self.sent].to_vec(),
+        }
     }
+}
+
+/// An empty log ends in epoch 0.
+fn last_epoch<C>(log: &[Entry<C>]) -> Epoch {
+    log.last().map_or(0, |entry| entry.epoch)
 }
 
 impl fmt::Display for NotPrimary {

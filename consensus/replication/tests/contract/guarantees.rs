@@ -4,7 +4,7 @@
 //! failover is a call to `promote(epoch, nodes)` on the new primary, and `ack_count(position)` is
 //! the number of replicas that have acknowledged the log up to that position, counting from 1.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use replication::{Message, NoPrimary, Node, NodeId, NotPrimary, StaleEpoch};
 
@@ -316,6 +316,41 @@ fn a_healthy_replica_is_sent_each_entry_once() {
     }
 }
 
+/// There is one write per millisecond, and a heartbeat every 10 ms.
+#[test]
+fn under_constant_writes_each_entry_arrives_once_even_after_an_outage() {
+    const WRITES: usize = 1_000;
+    for delay in [1, 7, 100] {
+        let mut nodes = [Node::new(0), Node::new(1)];
+        nodes[0].promote(1, [0, 1]).unwrap();
+
+        let mut network = VecDeque::new();
+        let mut entries_received = 0;
+        for now in 0..2 * WRITES {
+            if now < WRITES {
+                nodes[0].write("a").unwrap();
+            }
+            if now % 10 == 0 {
+                nodes[0].heartbeat();
+            }
+            for (to, message) in nodes.iter_mut().flat_map(Node::take_messages) {
+                let is_lost = to == 1 && (300..600).contains(&now);
+                if !is_lost {
+                    network.push_back((now + delay, to, message));
+                }
+            }
+            while let Some((_, to, message)) = network.pop_front_if(|(due, ..)| *due <= now) {
+                if let Message::Append { entries, .. } = &message {
+                    entries_received += entries.len();
+                }
+                nodes[to as usize].receive(1 - to, message);
+            }
+        }
+        assert_eq!(nodes[0].ack_count(WRITES), 1);
+        assert_eq!(entries_received, WRITES, "with a delay of {delay} ms");
+    }
+}
+
 #[test]
 fn a_long_divergent_log_is_repaired_in_few_rounds_despite_lost_messages() {
     const DIVERGENT_WRITES: usize = 10_000;
@@ -333,6 +368,9 @@ fn a_long_divergent_log_is_repaired_in_few_rounds_despite_lost_messages() {
         cluster.node(1).write("lost").unwrap();
         cluster.node(2).write("b").unwrap();
     }
+
+    // After another promotion, node 2 no longer knows where the logs may diverge.
+    cluster.node(2).promote(3, 1..=3).unwrap();
 
     // Each round is cut short, so the search must resume where it left off.
     for _ in 0..ROUNDS {
