@@ -3,7 +3,7 @@
 //! Records are appended under the lock, so the log has them in the order in which the resource
 //! changed. The sync happens outside the lock, where concurrent calls can share it.
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::error::{BoxError, PrepareError};
 use super::log::Log;
@@ -45,12 +45,12 @@ impl<R: Resource> Embedded<R> {
     ///
     /// # Errors
     ///
-    /// If the resource rejects the operation, or the log fails.
+    /// If the resource rejects the operation or has panicked earlier, or the log fails.
     pub fn prepare(&self, tx: TxId, text: &str) -> Result<(), PrepareError> {
         let voted_no = |error: BoxError| PrepareError::VotedNo(error.to_string());
         let failed = |error: BoxError| PrepareError::Failed(error.to_string());
 
-        let mut state = self.state.lock();
+        let mut state = self.lock().map_err(failed)?;
         let record = state.prepare(tx, text).map_err(voted_no)?;
         let appended = self.log.append(&record);
         if let Err(error) = appended {
@@ -66,6 +66,14 @@ impl<R: Resource> Embedded<R> {
     pub fn read<T>(&self, read: impl FnOnce(&R) -> T) -> T {
         read(self.state.lock().resource())
     }
+
+    fn lock(&self) -> Result<MutexGuard<'_, ParticipantState<R>>, BoxError> {
+        let state = self.state.lock();
+        if state.is_poisoned() {
+            return Err("the resource has panicked: reopen this participant from its log".into());
+        }
+        Ok(state)
+    }
 }
 
 impl<R: Resource> Participant for Embedded<R> {
@@ -74,7 +82,7 @@ impl<R: Resource> Participant for Embedded<R> {
     }
 
     fn decide(&self, tx: TxId, outcome: Outcome) -> Result<(), BoxError> {
-        let mut state = self.state.lock();
+        let mut state = self.lock()?;
         let record = state.decide(tx, outcome);
         if let Some(record) = record {
             self.log.append(&record)?;
@@ -85,6 +93,6 @@ impl<R: Resource> Participant for Embedded<R> {
     }
 
     fn in_doubt(&self) -> Result<Vec<TxId>, BoxError> {
-        Ok(self.state.lock().in_doubt())
+        Ok(self.lock()?.in_doubt())
     }
 }

@@ -30,6 +30,9 @@ pub enum PrepareError {
     /// The participant did not answer in time, or gave up waiting for a lock.
     #[error("timed out")]
     TimedOut,
+    /// A serialization failure or a deadlock. Running the whole transaction again may succeed.
+    #[error("had a conflict with another transaction: try again")]
+    Conflict,
     /// Anything else went wrong, such as a lost connection or a panic.
     #[error("failed: {0}")]
     Failed(String),

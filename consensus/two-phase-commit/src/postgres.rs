@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::error::Error as _;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use std::{fmt, mem};
 
 use ::postgres::config::SslMode;
@@ -21,6 +21,9 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 use super::error::{BoxError, PrepareError};
 use super::participant::{Operation, Participant};
 use super::protocol::{Outcome, ParticipantId, TxId};
+
+/// An unused connection is closed after this time, so that a burst does not keep the server full.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A PostgreSQL database that takes part in transactions. The server needs no table or extension.
 ///
@@ -47,9 +50,15 @@ pub struct Postgres {
     id: ParticipantId,
     config: Config,
     timeout: Duration,
-    idle: Mutex<Vec<Client>>,
+    /// The most recently used connection is reused first, so that the surplus ones expire.
+    idle: Mutex<Vec<Idle>>,
     prepared: Mutex<BTreeMap<TxId, Client>>,
     recovery: Mutex<Option<Client>>,
+}
+
+struct Idle {
+    client: Client,
+    since: Instant,
 }
 
 impl Postgres {
@@ -92,19 +101,23 @@ impl Postgres {
         work: impl FnOnce(&mut Transaction<'_>) -> Result<(), PrepareError> + 'a,
     ) -> Operation<'a> {
         Operation::new(self, move |tx| {
-            let idle = self.idle.lock().pop();
+            let idle = self.idle.lock().pop().map(|idle| idle.client);
             let client = self.reuse_or_connect(idle);
             let mut client = client.map_err(|error| PrepareError::Failed(error.to_string()))?;
 
             let vote = prepare(&mut client, &self.name(tx), work);
             match vote {
                 Ok(()) => drop(self.prepared.lock().insert(tx, client)),
-                Err(PrepareError::VotedNo(_)) => self.idle.lock().push(client),
+                Err(PrepareError::VotedNo(_) | PrepareError::Conflict) => self.release(client),
                 // Closing the connection makes room for recovery if the server is full.
                 Err(_) => drop(client),
             }
             vote
         })
+    }
+
+    fn release(&self, client: Client) {
+        self.idle.lock().push(Idle { client, since: Instant::now() });
     }
 
     /// Names a transaction on the server, whose databases all share one namespace.
@@ -153,13 +166,18 @@ impl Participant for Postgres {
         let own_connection = self.prepared.lock().remove(&tx);
         if let Some(mut client) = own_connection {
             decide(&mut client, &name, outcome).map_err(describe)?;
-            self.idle.lock().push(client);
+            self.release(client);
             return Ok(());
         }
         self.on_recovery_connection(|client| decide(client, &name, outcome))
     }
 
     fn in_doubt(&self) -> Result<Vec<TxId>, BoxError> {
+        // The coordinator calls this method every second, so the pool needs no thread of its own.
+        let is_expired = |idle: &mut Idle| idle.since.elapsed() > IDLE_TIMEOUT;
+        let expired: Vec<_> = self.idle.lock().extract_if(.., is_expired).collect();
+        drop(expired); // Closing a connection blocks, so the mutex is released first.
+
         let sql = "SELECT split_part(gid, ' ', 2) FROM pg_prepared_xacts
                    WHERE database = current_database() AND gid LIKE $1";
         let pattern = format!("2pc % {}", self.id);
@@ -208,6 +226,9 @@ impl From<Error> for PrepareError {
     fn from(error: Error) -> Self {
         match error.code() {
             Some(&SqlState::QUERY_CANCELED | &SqlState::LOCK_NOT_AVAILABLE) => Self::TimedOut,
+            Some(&SqlState::T_R_SERIALIZATION_FAILURE | &SqlState::T_R_DEADLOCK_DETECTED) => {
+                Self::Conflict
+            }
             // This class of codes is for violated constraints.
             Some(state) if state.code().starts_with("23") => Self::VotedNo(describe(error)),
             _ => Self::Failed(describe(error)),

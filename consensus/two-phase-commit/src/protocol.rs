@@ -164,8 +164,8 @@ impl CoordinatorState {
 
 /// The data that a participant manages, such as accounts, stock or seats.
 ///
-/// Recovery replays the calls from the log, so they must be deterministic. They must neither block
-/// nor panic.
+/// Recovery replays the calls from the log, so they must be deterministic. They must not block.
+/// After a panic, the participant refuses all calls until it is reopened from its log.
 pub trait Resource: Send {
     /// Reserves whatever the operation needs, so that committing it cannot fail.
     ///
@@ -187,6 +187,8 @@ pub struct ParticipantState<R> {
     resource: R,
     /// The operations that are prepared and waiting for a decision.
     prepared: BTreeMap<TxId, String>,
+    /// This is set during each call of the resource, and so stays set if that panics.
+    is_poisoned: bool,
 }
 
 impl<R: Resource> ParticipantState<R> {
@@ -196,7 +198,7 @@ impl<R: Resource> ParticipantState<R> {
     ///
     /// If the log belongs to a coordinator, or the resource rejects an operation in it.
     pub fn recover(log: Vec<Record>, resource: R) -> Result<Self, BoxError> {
-        let mut state = Self { resource, prepared: BTreeMap::new() };
+        let mut state = Self { resource, prepared: BTreeMap::new(), is_poisoned: false };
         for record in log {
             match record {
                 Record::Prepared(tx, operation) => drop(state.prepare(tx, &operation)?),
@@ -216,7 +218,7 @@ impl<R: Resource> ParticipantState<R> {
         if self.prepared.contains_key(&tx) {
             return Err(format!("transaction {tx} is already prepared").into());
         }
-        self.resource.prepare(operation)?;
+        self.call(|resource| resource.prepare(operation))?;
         self.prepared.insert(tx, operation.to_owned());
         Ok(Record::Prepared(tx, operation.to_owned()))
     }
@@ -226,7 +228,7 @@ impl<R: Resource> ParticipantState<R> {
     /// If a crash loses the record, the participant recovers in doubt and is told again.
     pub fn decide(&mut self, tx: TxId, outcome: Outcome) -> Option<Record> {
         let operation = self.prepared.remove(&tx)?;
-        self.resource.decide(&operation, outcome);
+        self.call(|resource| resource.decide(&operation, outcome));
         Some(Record::Decided(tx, outcome))
     }
 
@@ -238,6 +240,21 @@ impl<R: Resource> ParticipantState<R> {
     /// Returns the resource, for reading.
     pub fn resource(&self) -> &R {
         &self.resource
+    }
+
+    /// Returns whether a panic may have left the resource half changed.
+    ///
+    /// If so, neither vote nor acknowledge, but [`recover`](Self::recover) from the log.
+    pub fn is_poisoned(&self) -> bool {
+        self.is_poisoned
+    }
+
+    fn call<T>(&mut self, method: impl FnOnce(&mut R) -> T) -> T {
+        assert!(!self.is_poisoned, "the resource has panicked: recover it from the log");
+        self.is_poisoned = true;
+        let result = method(&mut self.resource);
+        self.is_poisoned = false;
+        result
     }
 }
 

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use tcp_cluster::process::is_child;
 use tcp_cluster::tcp::{self, Connection};
 use two_phase_commit::log::DiskLog;
 use two_phase_commit::{
@@ -52,9 +53,14 @@ pub(crate) struct Transfer {
 }
 
 impl Transfer {
-    /// Runs the transfer. After an I/O error, its outcome is unknown.
-    pub(crate) fn send(&self, coordinator: SocketAddr) -> io::Result<Result<(), CommitError>> {
-        Connection::open(coordinator, 6 * TIMEOUT)?.call(self)
+    /// Runs the transfer. The outer error says whether it can have reached the coordinator.
+    pub(crate) fn send(&self, coordinator: SocketAddr) -> Result<Result<(), CommitError>, String> {
+        let mut connection = Connection::open(coordinator, 6 * TIMEOUT)
+            .map_err(|error| format!("nothing was transferred: {coordinator}: {error}"))?;
+        connection.call(self).map_err(|_| {
+            "outcome unknown: the coordinator did not reply, and may still commit the transfer"
+                .into()
+        })
     }
 }
 
@@ -67,10 +73,15 @@ pub(crate) fn call<T: DeserializeOwned>(bank: SocketAddr, request: &Request) -> 
 pub(crate) fn run_bank(address: SocketAddr, folder: &Path, initial: i64) -> Result<(), BoxError> {
     // Only the coordinator needs the bank's real ID.
     let bank = Embedded::open(0, DiskLog::open(folder)?, Account::new(initial))?;
-    tcp::serve(&TcpListener::bind(address)?, move |request| match request {
-        Request::Prepare(tx, change) => Some(Reply::Vote(bank.prepare(tx, &change))),
+    tcp::serve(&listen("bank", address)?, move |request| match request {
+        Request::Prepare(tx, change) => {
+            let vote = bank.prepare(tx, &change);
+            report(&format!("Transaction {tx} prepares to add {change}: {vote:?}"));
+            Some(Reply::Vote(vote))
+        }
         Request::Decide(tx, outcome) => {
             bank.decide(tx, outcome).expect("the log works, or there is no acknowledgement");
+            report(&format!("Transaction {tx}: {outcome:?}"));
             Some(Reply::Acknowledgement)
         }
         Request::InDoubt => bank.in_doubt().ok().map(Reply::InDoubt),
@@ -90,7 +101,7 @@ pub(crate) fn run_coordinator(
     let participants = banks.values().map(|bank| Arc::clone(bank) as _).collect();
     let coordinator = Coordinator::open(DiskLog::open(folder)?, participants)?;
 
-    let transfer = move |Transfer { from, to, amount }| {
+    let transfer = move |&Transfer { from, to, amount }: &Transfer| {
         let change = |participant, change: String| match banks.get(&participant) {
             Some(bank) => Ok(bank.operation(change)),
             None => Err(CommitError::Aborted {
@@ -100,7 +111,24 @@ pub(crate) fn run_coordinator(
         };
         coordinator.commit([change(from, format!("-{amount}"))?, change(to, amount.to_string())?])
     };
-    tcp::serve(&TcpListener::bind(address)?, move |request| Some(transfer(request)))
+    tcp::serve(&listen("coordinator", address)?, move |request| {
+        let result = transfer(&request);
+        report(&format!("{request:?}: {result:?}"));
+        Some(result)
+    })
+}
+
+fn listen(role: &str, address: SocketAddr) -> Result<TcpListener, BoxError> {
+    let listener = TcpListener::bind(address).map_err(|error| format!("{address}: {error}"))?;
+    report(&format!("The {role} listens on {address}."));
+    Ok(listener)
+}
+
+/// Prints a line, unless this process is part of the demonstration, which reports on all of them.
+fn report(line: &str) {
+    if !is_child() {
+        println!("{line}");
+    }
 }
 
 /// A participant in another process. The timeout of its sockets limits each call.

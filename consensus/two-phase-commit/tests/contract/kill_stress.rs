@@ -4,7 +4,7 @@
 //! where. `CHAOS_SECONDS=600` makes the run longer.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};
@@ -29,6 +29,29 @@ const OVERDRAFT: u32 = 1_000_000_000;
 fn random_kills_leave_no_transfer_half_committed() {
     let seconds = env::var("CHAOS_SECONDS").map_or(2, |text| text.parse().unwrap());
     let end = Instant::now() + Duration::from_secs(seconds);
+    let steps = (0..).take_while(|step| *step < 6 || Instant::now() < end);
+    // This is any subset of the nodes, sometimes all of them.
+    restart_during_transfers(steps.map(|_| (0..NODES).filter(|_| fastrand::bool()).collect()));
+}
+
+#[test]
+#[ignore = "takes a while"]
+fn twenty_rolling_restarts_leave_no_transfer_half_committed() {
+    restart_during_transfers((0..20 * NODES).map(|step| vec![step % NODES]));
+}
+
+#[test]
+fn a_client_whose_coordinator_dies_is_told_that_the_outcome_is_unknown() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let coordinator = listener.local_addr().unwrap();
+    thread::spawn(move || drop(listener.accept()));
+
+    let error = Transfer { from: 1, to: 2, amount: 1 }.send(coordinator).unwrap_err();
+    assert!(error.starts_with("outcome unknown"), "{error}");
+}
+
+/// Kills and restarts the nodes of each step together, and then checks every transfer.
+fn restart_during_transfers(steps: impl Iterator<Item = Vec<usize>>) {
     let folder = tempfile::tempdir().unwrap();
     let addresses = free_addresses(NODES).unwrap();
     let start = |index| start_node(index, &addresses, folder.path());
@@ -41,12 +64,10 @@ fn random_kills_leave_no_transfer_half_committed() {
         for _ in 0..4 {
             scope.spawn(|| clients.run(addresses[0]));
         }
-        while Instant::now() < end || kills < 8 {
+        for victims in steps {
             let target = clients.commits.load(SeqCst) + fastrand::u32(1..20);
             wait_until(|| clients.commits.load(SeqCst) >= target);
 
-            // This is any subset of the nodes, sometimes all of them.
-            let victims: Vec<_> = (0..NODES).filter(|_| fastrand::bool()).collect();
             for &index in &victims {
                 nodes[index] = None;
             }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use two_phase_commit::log::{DiskLog, Log, MemoryLog};
 use two_phase_commit::protocol::Record;
-use two_phase_commit::{CommitError, Participant};
+use two_phase_commit::{BoxError, CommitError, Embedded, Outcome, Participant, Resource};
 
 use super::Coordinator;
 use crate::support::{FailingLog, Unreliable, balances, new_bank, open_bank, transfer};
@@ -99,16 +99,35 @@ fn a_log_on_disk_can_be_reopened_as_soon_as_its_coordinator_is_dropped() {
     assert_eq!(balances([&bank]), [103]);
 }
 
+/// A resource that panics on every decision, and when it prepares anything but a number.
+struct Buggy;
+
+impl Resource for Buggy {
+    fn prepare(&mut self, operation: &str) -> Result<(), BoxError> {
+        operation.parse::<i32>().expect("on purpose");
+        Ok(())
+    }
+
+    fn decide(&mut self, _: &str, _: Outcome) {
+        panic!("on purpose");
+    }
+}
+
 #[test]
-fn a_backup_of_the_log_does_not_abort_a_transaction_that_was_committed_after_it() {
-    let bank = new_bank(1);
-    let log = FailingLog::after_calls(MANY);
-    let down = Arc::new(Unreliable { bank: bank.clone(), before_decide: || Err("down".into()) });
-    drop(Coordinator::open(log.clone(), Vec::new()).unwrap());
-    let [original, backup] = [(); 2].map(|()| log.after_crash(false));
+fn a_resource_that_panics_stops_its_participant_and_loses_no_money() {
+    for (deposit, expected) in [("70", [30, 170]), ("no number", [100, 100])] {
+        let [log, log_two] = [(); 2].map(|()| MemoryLog::default());
+        let one = new_bank(1);
+        let buggy = Arc::new(Embedded::open(2, log_two.clone(), Buggy).unwrap());
+        let open = |second| Coordinator::open(log.clone(), vec![one.clone(), second]).unwrap();
 
-    Coordinator::open(original, vec![down.clone()]).unwrap().commit([down.operation("1")]).unwrap();
-    drop(Coordinator::open(backup, vec![bank.clone()]).unwrap());
+        let _ = open(buggy.clone()).commit([one.operation("-70"), buggy.operation(deposit)]);
+        // This coordinator also sends the decision again, which must not be acknowledged.
+        let later = open(buggy.clone()).commit([buggy.operation("1")]);
+        assert!(later.is_err_and(|error| error.to_string().contains("reopen")));
 
-    assert_eq!(bank.in_doubt().unwrap().len(), 1);
+        let two = open_bank(2, log_two);
+        drop(open(two.clone()));
+        assert_eq!(balances([&one, &two]), expected);
+    }
 }

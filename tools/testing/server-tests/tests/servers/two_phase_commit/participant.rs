@@ -1,6 +1,7 @@
 //! What `Postgres` does with one transaction at a time.
 
 use std::sync::Arc;
+use std::thread;
 use std::time::Duration;
 
 use two_phase_commit::log::MemoryLog;
@@ -44,6 +45,52 @@ fn waiting_too_long_for_a_row_is_a_timeout() {
 
     let impatient = Arc::new(Postgres::new(2, &two.url, Duration::from_secs(2)).unwrap());
     assert_eq!(abort_reason(&one, &impatient, add(&impatient, 1)), PrepareError::TimedOut);
+}
+
+#[test]
+fn a_serialization_failure_or_a_deadlock_is_a_conflict() {
+    let Some([one, two]) = Bank::create() else { return };
+    let overtaken = two.database.operation(|db| {
+        db.batch_execute("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE; SELECT FROM account")?;
+        connect(&two.url).batch_execute("UPDATE account SET balance = balance + 1")?;
+        update(db, 5)
+    });
+    assert_eq!(abort_reason(&one, &two.database, overtaken), PrepareError::Conflict);
+
+    let sql = "DO 'BEGIN RAISE deadlock_detected; END'";
+    let victim = two.database.operation(|db| Ok(db.batch_execute(sql)?));
+    assert_eq!(abort_reason(&one, &two.database, victim), PrepareError::Conflict);
+
+    open(&[&two.database]).commit([add(&two.database, 5)]).unwrap();
+    assert_eq!(two.gain(), 6);
+}
+
+#[test]
+fn the_connections_of_a_burst_are_closed_although_transactions_continue() {
+    const BURST: i64 = 6;
+    let Some([bank]) = Bank::create() else { return };
+    let coordinator = open(&[&bank.database]);
+    let deposit = || coordinator.commit([add(&bank.database, 1)]).unwrap();
+    let mut observer = connect(&bank.server_url);
+    let mut connections = || -> i64 {
+        let sql = "SELECT count(*) FROM pg_stat_activity WHERE datname = $1";
+        observer.query_one(sql, &[&bank.name]).unwrap().get(0)
+    };
+
+    thread::scope(|scope| {
+        let mut holder = connect(&bank.url);
+        holder.batch_execute("BEGIN; SELECT FROM account FOR UPDATE").unwrap();
+        for _ in 0..BURST {
+            scope.spawn(deposit);
+        }
+        wait_until(|| connections() > BURST);
+    });
+
+    // One connection is left for the deposits, and one for recovery.
+    wait_until(|| {
+        deposit();
+        connections() <= 2
+    });
 }
 
 #[test]
