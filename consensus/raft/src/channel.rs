@@ -110,6 +110,11 @@ impl<C: Clone + Send + 'static, R: Send + 'static> Node<C, R> {
         self.inbox.try_send(event).map_err(|_| ProposeError::Unknown)?;
         result.recv_timeout(timeout).unwrap_or(Err(ProposeError::Unknown))
     }
+
+    /// Returns whether the node has stopped for good, because one of its callbacks has panicked.
+    pub fn is_stopped(&self) -> bool {
+        self.thread.as_ref().is_none_or(JoinHandle::is_finished)
+    }
 }
 
 impl<C, R> Drop for Node<C, R> {

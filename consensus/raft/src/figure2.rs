@@ -23,6 +23,10 @@ pub const ELECTION_TIMEOUT: Range<u32> = 10..20;
 /// time out before its entries arrive.
 const MAX_ENTRIES_PER_MESSAGE: usize = 64;
 
+/// A follower with this many entries unacknowledged gets only heartbeats. Figure 2 has no such flow
+/// control, but without it a leader floods a slow link, and the follower never catches up.
+const MAX_ENTRIES_IN_FLIGHT: usize = 1_024;
+
 /// A log entry holds a command for the state machine and the term in which a leader received it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -106,6 +110,8 @@ pub struct Progress {
     next_index: Index,
     /// The highest entry that the follower is known to have.
     match_index: Index,
+    /// After a rejection, the follower gets only one message per tick until it accepts one.
+    is_probing: bool,
 }
 
 /// One Raft node, whose log holds commands of type `C`.
@@ -181,7 +187,7 @@ impl<C: Clone> Node<C> {
     /// Advances time by one tick. A leader sends heartbeats, and other nodes run their timers.
     pub fn tick(&mut self) {
         if matches!(self.role, Role::Leader { .. }) {
-            self.send_append_entries(); // [Leaders 1]
+            self.send_heartbeats(); // [Leaders 1]
             return;
         }
         self.ticks_until_election -= 1;
@@ -199,7 +205,6 @@ impl<C: Clone> Node<C> {
             return None;
         }
         self.log.push(Entry { term: self.current_term, command });
-        self.send_append_entries();
         self.advance_commit_index(); // In a cluster of one, the leader is a majority.
         Some(last_entry_id(&self.log))
     }
@@ -239,6 +244,9 @@ impl<C: Clone> Node<C> {
 
     /// Returns what must be saved and sent since the previous call.
     pub fn take_output(&mut self) -> Output<C> {
+        // This is done here and not in `propose`, so that a batch of commands shares one message.
+        self.send_new_entries();
+
         let Self { current_term, voted_for, .. } = *self;
         let latest = Saved { current_term, voted_for, log_len: self.log.len() };
 
@@ -384,28 +392,30 @@ impl<C: Clone> Node<C> {
 
         let mut followers = BTreeMap::new();
         for &peer in &self.peers {
-            followers.insert(peer, Progress { next_index: self.log.len() + 1, match_index: 0 });
+            let next_index = self.log.len() + 1;
+            followers.insert(peer, Progress { next_index, match_index: 0, is_probing: false });
         }
         self.role = Role::Leader { followers };
-        self.send_append_entries(); // [Leaders 1]
+        self.send_heartbeats(); // [Leaders 1]
     }
 
-    /// Sends each follower some entries from its `next_index` on, or a heartbeat \[Leaders 3\].
-    fn send_append_entries(&mut self) {
+    /// Sends each follower one `AppendEntries`, even if that has no entries \[Leaders 1\].
+    fn send_heartbeats(&mut self) {
         let Role::Leader { followers } = &mut self.role else { return };
         for (&to, progress) in followers {
-            let (sent, unsent) = self.log.split_at(progress.next_index - 1);
-            let count = unsent.len().min(MAX_ENTRIES_PER_MESSAGE);
-            let body = Body::AppendEntries {
-                prev_log: last_entry_id(sent),
-                entries: unsent[..count].to_vec(),
-                leader_commit: self.commit_index,
-            };
+            let body = next_request(progress, &self.log, self.commit_index);
             self.outbox.push(Message { from: self.id, to, term: self.current_term, body });
+        }
+    }
 
-            // Unlike Figure 2, we advance without waiting for the reply, so that each entry is
-            // normally sent once. If this message is lost, the follower rejects the next one.
-            progress.next_index += count;
+    /// Sends each follower the entries from its `next_index` on \[Leaders 3\].
+    fn send_new_entries(&mut self) {
+        let Role::Leader { followers } = &mut self.role else { return };
+        for (&to, progress) in followers {
+            while !progress.is_probing && !entries_to_send(progress, &self.log).is_empty() {
+                let body = next_request(progress, &self.log, self.commit_index);
+                self.outbox.push(Message { from: self.id, to, term: self.current_term, body });
+            }
         }
     }
 
@@ -414,6 +424,8 @@ impl<C: Clone> Node<C> {
         let Some(progress) = self.progress_of(follower) else { return };
         // Replies can arrive out of order.
         progress.match_index = progress.match_index.max(match_index);
+        progress.next_index = progress.next_index.max(progress.match_index + 1);
+        progress.is_probing = false;
         self.advance_commit_index();
     }
 
@@ -421,6 +433,9 @@ impl<C: Clone> Node<C> {
     fn on_rejected(&mut self, follower: NodeId, next_index: Index) {
         let Some(progress) = self.progress_of(follower) else { return };
         progress.next_index = progress.next_index.min(next_index);
+        // One lost message makes the follower reject all that follow it. Sending the entries again
+        // after each of those rejections would flood the link.
+        progress.is_probing = true;
     }
 
     /// Commits the highest entry that a majority has, if it is from this term \[Leaders 4\].
@@ -457,6 +472,26 @@ impl<C: Clone> Node<C> {
     fn send(&mut self, to: NodeId, body: Body<C>) {
         self.outbox.push(Message { from: self.id, to, term: self.current_term, body });
     }
+}
+
+/// Builds a follower's next `AppendEntries`, and counts its entries as sent.
+fn next_request<C: Clone>(progress: &mut Progress, log: &[Entry<C>], commit: Index) -> Body<C> {
+    let prev_log = last_entry_id(&log[..progress.next_index - 1]);
+    let entries = entries_to_send(progress, log).to_vec();
+
+    // Unlike Figure 2, we advance without waiting for the reply, so that each entry is normally
+    // sent once. If this message is lost, the follower rejects the next one.
+    progress.next_index += entries.len();
+    Body::AppendEntries { prev_log, entries, leader_commit: commit }
+}
+
+/// Returns the entries from a follower's `next_index` on that flow control allows in one message.
+fn entries_to_send<'a, C>(progress: &Progress, log: &'a [Entry<C>]) -> &'a [Entry<C>] {
+    if progress.next_index > progress.match_index + MAX_ENTRIES_IN_FLIGHT {
+        return &[];
+    }
+    let unsent = &log[progress.next_index - 1..];
+    &unsent[..unsent.len().min(MAX_ENTRIES_PER_MESSAGE)]
 }
 
 /// An empty log ends at term 0 and index 0.

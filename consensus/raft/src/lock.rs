@@ -171,6 +171,11 @@ impl<C: Clone + Send + 'static, R: Send + 'static> Node<C, R> {
         });
         result.recv_timeout(timeout).unwrap_or(Err(ProposeError::Unknown))
     }
+
+    /// Returns whether the node has stopped for good, because `save` or `apply` has panicked.
+    pub fn is_stopped(&self) -> bool {
+        self.shared.state.lock().map_or(true, |state| state.is_stopped)
+    }
 }
 
 impl<C, R> Drop for Node<C, R> {

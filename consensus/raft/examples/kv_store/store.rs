@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
+use std::sync::Arc;
+use std::thread;
 use std::time::Duration;
-use std::{process, thread};
 
 use raft::{Config, Message, Node, NodeId, ProposeError, StateChange};
 use serde::{Deserialize, Serialize};
@@ -45,11 +46,10 @@ enum Request {
 
 pub(crate) type Reply = Result<Option<String>, ProposeError>;
 
-/// Runs a node until its process is killed. Node 1 has the first address, and so on.
+/// Runs a node until it stops or its process is killed. Node 1 has the first address, and so on.
 pub(crate) fn run_node(id: NodeId, folder: &Path, addresses: &[SocketAddr]) -> Result<()> {
     let cluster: BTreeMap<NodeId, _> = (1..).zip(addresses.iter().copied()).collect();
     let address = cluster.get(&id).ok_or(format!("the ID must be from 1 to {}", cluster.len()))?;
-    let listener = TcpListener::bind(address).map_err(|error| format!("{address}: {error}"))?;
     let config = Config {
         id,
         cluster: cluster.keys().copied().collect(),
@@ -57,7 +57,9 @@ pub(crate) fn run_node(id: NodeId, folder: &Path, addresses: &[SocketAddr]) -> R
         election_timeout: Duration::from_millis(500),
     };
 
+    // While the log is being read, clients should be refused and not kept waiting.
     let (wal, saved) = open(id, folder)?;
+    let listener = TcpListener::bind(address).map_err(|error| format!("{address}: {error}"))?;
     if !is_child() {
         let entries = saved.last().map_or(0, |last| last.kept_entries + last.new_entries.len());
         println!("Node {id} starts on {address} with {entries} entries in its log.");
@@ -65,8 +67,7 @@ pub(crate) fn run_node(id: NodeId, folder: &Path, addresses: &[SocketAddr]) -> R
     let save = move |change: StateChange<Command>| {
         let json = serde_json::to_vec(&change).expect("strings and numbers can be serialized");
         if let Err(error) = wal.force(&[Record::new(FORMAT_VERSION, &json)]) {
-            eprintln!("node {id} stops, because it cannot save its state: {error}");
-            process::exit(1);
+            panic!("node {id} cannot save its state: {error}");
         }
         print_change(id, &change);
     };
@@ -81,8 +82,18 @@ pub(crate) fn run_node(id: NodeId, folder: &Path, addresses: &[SocketAddr]) -> R
         Command::Get { key } => values.get(&key).cloned(),
     };
 
-    let node = Node::start(config, saved, save, send, apply);
-    tcp::serve(&listener, move |request| match request {
+    let node = Arc::new(Node::start(config, saved, save, send, apply));
+    let served = Arc::clone(&node);
+    thread::spawn(move || tcp::serve(&listener, move |request| handle(&served, request)));
+    while !node.is_stopped() {
+        #[expect(clippy::disallowed_methods, reason = "a health check polls")]
+        thread::sleep(Duration::from_millis(100));
+    }
+    Err(format!("node {id} has stopped").into())
+}
+
+fn handle(node: &Node<Command, Option<String>>, request: Request) -> Option<Reply> {
+    match request {
         Request::Raft(message) => {
             node.receive(message);
             None
@@ -90,7 +101,7 @@ pub(crate) fn run_node(id: NodeId, folder: &Path, addresses: &[SocketAddr]) -> R
         Request::Client(command) if command.size() > MAX_COMMAND => None,
         // Reads go through the log too, because this node may not know that it has been replaced.
         Request::Client(command) => Some(node.propose(command, TIMEOUT)),
-    })
+    }
 }
 
 /// Opens the write-ahead log, and returns it with the changes that it holds.
@@ -151,12 +162,20 @@ impl<'a> Client<'a> {
     }
 
     fn call(&mut self, command: &Command) -> Reply {
+        const NOT_SENT: ProposeError = ProposeError::NotLeader { leader: None };
+
+        // A frozen node accepts a connection but never answers, and an unanswered write cannot be
+        // repeated. A read can, so it is used to check a new node first.
+        if self.connection.is_none()
+            && let Command::Put { key, .. } = command
+        {
+            self.call(&Command::Get { key: key.clone() }).map_err(|_| NOT_SENT)?;
+        }
         if self.connection.is_none() {
             self.connection = Connection::open(self.addresses[self.current], TIMEOUT).ok();
         }
         // Without a connection, the command is certainly not applied. Once it is sent, it may be.
-        let connection =
-            self.connection.as_mut().ok_or(ProposeError::NotLeader { leader: None })?;
+        let connection = self.connection.as_mut().ok_or(NOT_SENT)?;
         connection.call(&Request::Client(command.clone())).unwrap_or(Err(ProposeError::Unknown))
     }
 }

@@ -312,6 +312,7 @@ fn a_node_stops_if_save_panics() {
     node.receive(Message { from: 2, to: 1, term: 9, body: request_vote(START) });
     let result = node.propose(1, Duration::from_millis(10));
     assert_eq!(result, Err(ProposeError::Unknown));
+    wait_until(|| node.is_stopped());
 
     // The node has sent nothing: neither its own request for votes, nor a reply to node 2.
     drop(node);
@@ -321,12 +322,13 @@ fn a_node_stops_if_save_panics() {
 #[test]
 fn a_node_stops_if_apply_panics() {
     let node = Node::start(config(1, &[1, 2]), Vec::new(), drop, drop, |_: u32| panic!("a bug"));
+    assert!(!node.is_stopped());
 
     // Node 2, the leader, sends an entry that is already committed, so the node applies it.
     node.receive(Message { from: 2, to: 1, term: 100, body: append(START, &[100], 1) });
 
-    // A running node would answer `NotLeader`.
-    wait_until(|| node.propose(1, Duration::from_secs(1)) == Err(ProposeError::Unknown));
+    wait_until(|| node.is_stopped());
+    assert_eq!(node.propose(1, Duration::from_secs(1)), Err(ProposeError::Unknown));
 }
 
 #[test]

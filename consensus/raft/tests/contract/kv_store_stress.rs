@@ -6,7 +6,7 @@
 mod store;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::SocketAddr;
+use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::{self, Stdio};
 use std::sync::Mutex;
@@ -37,12 +37,41 @@ fn the_history_is_linearizable_although_nodes_are_killed() {
 
     let seconds = env::var("CHAOS_SECONDS").map_or(0, |text| text.parse().unwrap());
     let end = Instant::now() + Duration::from_secs(seconds);
-    run_round(&[Fault::Leader, Fault::All, Fault::Random, Fault::Leader]);
+    run_faults(&[Fault::Leader, Fault::All, Fault::Random, Fault::Leader]);
     while Instant::now() < end {
         // Each round has a new cluster, because a restarted node reads its whole log.
         let kinds = [Fault::Leader, Fault::Random, Fault::All];
-        run_round(&[(); 30].map(|()| fastrand::choice(kinds).unwrap()));
+        run_faults(&[(); 30].map(|()| fastrand::choice(kinds).unwrap()));
     }
+}
+
+#[test]
+#[ignore = "measures real time, so it needs a quiet machine"]
+fn twenty_rolling_restarts_never_pause_the_clients_for_three_seconds() {
+    let mut longest = Duration::ZERO;
+    run_round(|cluster, replies| {
+        wait_for_progress(replies);
+        // The next node is killed at once, before the previous one has caught up.
+        for id in [1, 2, 3].repeat(20) {
+            cluster.kill(&[id]);
+            for _ in 0..10 {
+                let start = Instant::now();
+                wait_for_progress(replies);
+                longest = longest.max(start.elapsed());
+            }
+            cluster.start_missing();
+        }
+    });
+    println!("the longest pause took {longest:.1?}");
+    assert!(longest < Duration::from_secs(3));
+}
+
+#[test]
+fn a_write_is_not_sent_to_a_frozen_node_and_so_can_be_retried() {
+    let frozen = TcpListener::bind("127.0.0.1:0").unwrap();
+    let put = Command::Put { key: "a".into(), value: "b".into() };
+    let reply = Client::new(&[frozen.local_addr().unwrap()]).send(&put);
+    assert_eq!(reply, Err(ProposeError::NotLeader { leader: None }));
 }
 
 /// Says which nodes are killed together.
@@ -70,7 +99,35 @@ impl Operation {
     }
 }
 
-fn run_round(faults: &[Fault]) {
+fn run_faults(faults: &[Fault]) {
+    run_round(|cluster, replies| {
+        for fault in faults {
+            let leader = wait_for_progress(replies);
+            match fault {
+                Fault::Leader => cluster.kill(&[leader]),
+                Fault::Random => cluster.kill(&[fastrand::u64(1..=3)]),
+                Fault::All => cluster.kill(&[1, 2, 3]),
+            }
+            // Sometimes two nodes go on to commit entries that the third misses.
+            if cluster.running.len() == 2 && fastrand::bool() {
+                wait_for_progress(replies);
+            }
+            cluster.start_missing();
+
+            // Sometimes another node is killed during the recovery or the election.
+            if fastrand::bool() {
+                for _ in 0..fastrand::usize(..150) {
+                    replies.recv_timeout(TIMEOUT).unwrap();
+                }
+                cluster.kill(&[fastrand::u64(1..=3)]);
+                cluster.start_missing();
+            }
+        }
+    });
+}
+
+/// Runs clients on a new cluster until `disturb` returns, and checks their history.
+fn run_round(disturb: impl FnOnce(&mut Cluster<'_>, &Receiver<Option<NodeId>>)) {
     let folder = tempfile::tempdir().unwrap();
     let addresses = &free_addresses(3).unwrap();
     let mut cluster =
@@ -87,28 +144,7 @@ fn run_round(faults: &[Fault]) {
             scope.spawn(move || run_client(id, addresses, history, &report));
         }
 
-        for fault in faults {
-            let leader = wait_for_progress(&replies);
-            match fault {
-                Fault::Leader => cluster.kill(&[leader]),
-                Fault::Random => cluster.kill(&[fastrand::u64(1..=3)]),
-                Fault::All => cluster.kill(&[1, 2, 3]),
-            }
-            // Sometimes two nodes go on to commit entries that the third misses.
-            if cluster.running.len() == 2 && fastrand::bool() {
-                wait_for_progress(&replies);
-            }
-            cluster.start_missing();
-
-            // Sometimes another node is killed during the recovery or the election.
-            if fastrand::bool() {
-                for _ in 0..fastrand::usize(..150) {
-                    replies.recv_timeout(TIMEOUT).unwrap();
-                }
-                cluster.kill(&[fastrand::u64(1..=3)]);
-                cluster.start_missing();
-            }
-        }
+        disturb(&mut cluster, &replies);
         wait_for_progress(&replies);
     });
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use raft::{Config, NodeId};
 
+mod flow_control;
 mod invariants;
 mod kv_store_stress;
 mod lock_only;

@@ -4,8 +4,6 @@
 //! The helpers are described in `rules.rs`. The project "Build it yourself" does not run these
 //! tests, so they may depend on the choices that the recipe makes where Figure 2 leaves one open.
 
-use std::collections::VecDeque;
-
 use raft::figure2::{Body, ELECTION_TIMEOUT, EntryId, Role};
 
 use crate::server::{START, Server, accepted, append};
@@ -127,36 +125,6 @@ fn a_lost_message_is_made_up_for_without_another_command() {
 
         assert_eq!(leader.node.commit_index(), 1, "the {lost} was lost");
     }
-}
-
-/// The whole backlog went into one message, and the heartbeats waited behind it. The follower timed
-/// out and deposed the leader, so it rejected the message, and the next leader started over.
-#[test]
-fn a_follower_far_behind_catches_up_on_a_slow_link() {
-    const ENTRIES_PER_TICK: usize = 100;
-    let mut leader = Server::new(1, 3, &vec![1; 3_000]);
-    let mut follower = Server::new(2, 3, &[]);
-    let term = leader.win_election([3]);
-
-    // The link carries one request after another. Each is stored with the tick when it arrives.
-    let mut link = VecDeque::new();
-    let mut busy_until = 0;
-    for now in 0..100 {
-        for request in leader.tick().into_iter().filter(|request| request.to == 2) {
-            let Body::AppendEntries { entries, .. } = &request.body else { unreachable!() };
-            busy_until = now.max(busy_until) + entries.len().div_ceil(ENTRIES_PER_TICK);
-            link.push_back((busy_until, request.body));
-        }
-        while let Some((_, request)) = link.pop_front_if(|(arrival, _)| *arrival <= now) {
-            for reply in follower.receive(1, term, request) {
-                leader.receive(2, term, reply);
-            }
-        }
-        follower.tick();
-        assert_eq!(follower.node.current_term(), term, "the follower has started an election");
-    }
-
-    assert_eq!(follower.log(), leader.log());
 }
 
 /// Ticks the leader of a cluster of two, which is node 1, and delivers its request and the reply.
