@@ -23,6 +23,9 @@ pub const ELECTION_TIMEOUT: Range<u32> = 10..20;
 /// time out before its entries arrive.
 const MAX_ENTRIES_PER_MESSAGE: usize = 64;
 
+/// After a rejection, a *probe* is sent on every tick. Larger ones would pile up on a slow link.
+const MAX_ENTRIES_PER_PROBE: usize = 4;
+
 /// A follower with this many entries unacknowledged gets only heartbeats. Figure 2 has no such flow
 /// control, but without it a leader floods a slow link, and the follower never catches up.
 const MAX_ENTRIES_IN_FLIGHT: usize = 1_024;
@@ -110,7 +113,7 @@ pub struct Progress {
     next_index: Index,
     /// The highest entry that the follower is known to have.
     match_index: Index,
-    /// After a rejection, the follower gets only one message per tick until it accepts one.
+    /// Whether the follower has rejected a message, and gets only probes until it accepts one.
     is_probing: bool,
 }
 
@@ -196,7 +199,7 @@ impl<C: Clone> Node<C> {
         }
     }
 
-    /// Appends a command to the log and starts to replicate it \[Leaders 2\].
+    /// Appends a command to the log, from where it will be replicated \[Leaders 2\].
     ///
     /// Returns `None` if this node is not the leader. Otherwise the command takes effect if, and
     /// only if, the entry with the returned id is committed.
@@ -491,7 +494,8 @@ fn entries_to_send<'a, C>(progress: &Progress, log: &'a [Entry<C>]) -> &'a [Entr
         return &[];
     }
     let unsent = &log[progress.next_index - 1..];
-    &unsent[..unsent.len().min(MAX_ENTRIES_PER_MESSAGE)]
+    let limit = if progress.is_probing { MAX_ENTRIES_PER_PROBE } else { MAX_ENTRIES_PER_MESSAGE };
+    &unsent[..unsent.len().min(limit)]
 }
 
 /// An empty log ends at term 0 and index 0.

@@ -38,7 +38,7 @@ fn main() -> ExitCode {
     let Err(error) = run(&arguments.iter().map(String::as_str).collect::<Vec<_>>()) else {
         return ExitCode::SUCCESS;
     };
-    eprintln!("error: {error}\nRun it with --help to see the commands.");
+    eprintln!("error: {error}");
     ExitCode::FAILURE
 }
 
@@ -58,7 +58,7 @@ fn run(arguments: &[&str]) -> Result<(), BoxError> {
             println!("committed");
         }
         ["show", bank] => println!("{}", describe(bank.parse()?)?),
-        _ => return Err("these arguments are not a command".into()),
+        _ => return Err(format!("wrong arguments\n\n{USAGE}").into()),
     }
     Ok(())
 }
@@ -142,7 +142,8 @@ fn transfer(coordinator: SocketAddr, request: &Transfer) -> Result<(), BoxError>
 }
 
 fn describe(bank: SocketAddr) -> Result<String, BoxError> {
-    let Account { balance, reserved } = call(bank, &Request::Read)?;
+    let Account { balance, reserved } =
+        call(bank, &Request::Read).map_err(|error| format!("{bank} does not answer: {error}"))?;
     let in_doubt: Vec<TxId> = call(bank, &Request::InDoubt)?;
     Ok(format!("balance {balance}, reserved {reserved}, transfers in doubt {}", in_doubt.len()))
 }

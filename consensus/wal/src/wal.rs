@@ -23,6 +23,8 @@ const MAX_PENDING_BYTES: usize = 4 << 20;
 const MAX_APPEND_BYTES: usize = 1 << 31;
 
 /// A write-ahead log that can be shared between threads.
+///
+/// Dropping it commits the remaining records, and ignores errors. Call `force(&[])` to see them.
 pub struct Wal {
     max_record: usize,
     state: Mutex<State>,
@@ -46,7 +48,7 @@ struct State {
 
 enum WriterState {
     Idle(Box<Writer>),
-    /// A commit is in progress, or the log has been shut down.
+    /// A commit is in progress.
     Taken,
     Failed(Failed),
 }
@@ -104,7 +106,7 @@ impl Wal {
 
     /// Appends records without waiting for a sync.
     ///
-    /// They become durable with the next [`force`](Self::force), or when the log is shut down.
+    /// They become durable with the next [`force`](Self::force), or when the log is dropped.
     ///
     /// # Errors
     ///
@@ -124,17 +126,6 @@ impl Wal {
         let before = before.min(state.last + 1);
         state.released = state.released.max(before);
         self.wait_for_commit(&mut state)
-    }
-
-    /// Commits the remaining records and unlocks the directory.
-    ///
-    /// Dropping the log does the same, but ignores errors.
-    ///
-    /// # Errors
-    ///
-    /// If the log has failed, now or earlier.
-    pub fn shutdown(self) -> Result<(), Failed> {
-        self.close()
     }
 
     /// Adds records to the pending batch, and returns with the lock still held.
@@ -214,28 +205,15 @@ impl Wal {
     fn waiters_for(&self, commit: usize) -> &Condvar {
         &self.waiters[commit % 2]
     }
-
-    /// Commits the pending batch, seals the log and drops the writer.
-    ///
-    /// The caller must own the log, so that no commit can be in progress.
-    fn close(&self) -> Result<(), Failed> {
-        let state = &mut *self.state.lock();
-        match mem::replace(&mut state.writer, WriterState::Taken) {
-            WriterState::Idle(mut writer) => {
-                mem::swap(&mut state.pending, &mut writer.batch);
-                writer.commit(state.released)?;
-                writer.seal()
-            }
-            // `shutdown` has already closed it.
-            WriterState::Taken => Ok(()),
-            WriterState::Failed(failed) => Err(failed),
-        }
-    }
 }
 
 impl Drop for Wal {
     fn drop(&mut self) {
-        let _ = self.close();
+        let state = self.state.get_mut();
+        if let WriterState::Idle(writer) = &mut state.writer {
+            mem::swap(&mut state.pending, &mut writer.batch);
+            let _ = writer.commit(state.released).and_then(|()| writer.seal());
+        }
     }
 }
 

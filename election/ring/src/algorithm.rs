@@ -187,7 +187,7 @@ impl State {
             return;
         }
         match body {
-            Body::Claim(claim) if self.is_possible(claim) => self.on_claim(now, from, claim),
+            Body::Claim(claim) if self.is_member(claim.token.id) => self.on_claim(now, from, claim),
             Body::Claim(_) => {}
             Body::Ack => self.on_ack(from),
         }
@@ -298,9 +298,8 @@ impl State {
         }
     }
 
-    /// Returns whether a node of this ring could have made the claim.
-    fn is_possible(&self, claim: Claim) -> bool {
-        claim.token.id == self.id || self.successors.contains(&claim.token.id)
+    fn is_member(&self, id: NodeId) -> bool {
+        id == self.id || self.successors.contains(&id)
     }
 
     fn owns_greatest_claim(&self) -> bool {

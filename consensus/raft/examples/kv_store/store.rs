@@ -164,15 +164,14 @@ impl<'a> Client<'a> {
     fn call(&mut self, command: &Command) -> Reply {
         const NOT_SENT: ProposeError = ProposeError::NotLeader { leader: None };
 
-        // A frozen node accepts a connection but never answers, and an unanswered write cannot be
-        // repeated. A read can, so it is used to check a new node first.
-        if self.connection.is_none()
-            && let Command::Put { key, .. } = command
-        {
-            self.call(&Command::Get { key: key.clone() }).map_err(|_| NOT_SENT)?;
-        }
         if self.connection.is_none() {
-            self.connection = Connection::open(self.addresses[self.current], TIMEOUT).ok();
+            let connection = Connection::open(self.addresses[self.current], TIMEOUT);
+            self.connection = Some(connection.map_err(|_| NOT_SENT)?);
+            // A frozen node accepts a connection but never answers, and an unanswered write cannot
+            // be repeated. A read can, so it is used to check the node first.
+            if let Command::Put { key, .. } = command {
+                self.call(&Command::Get { key: key.clone() }).map_err(|_| NOT_SENT)?;
+            }
         }
         // Without a connection, the command is certainly not applied. Once it is sent, it may be.
         let connection = self.connection.as_mut().ok_or(NOT_SENT)?;

@@ -76,7 +76,8 @@ pub(crate) fn run_bank(address: SocketAddr, folder: &Path, initial: i64) -> Resu
     tcp::serve(&listen("bank", address)?, move |request| match request {
         Request::Prepare(tx, change) => {
             let vote = bank.prepare(tx, &change);
-            report(&format!("Transaction {tx} prepares to add {change}: {vote:?}"));
+            let text = vote.as_ref().map_or_else(ToString::to_string, |()| "voted yes".into());
+            report(&format!("Transaction {tx} adds {change}: {text}"));
             Some(Reply::Vote(vote))
         }
         Request::Decide(tx, outcome) => {
@@ -113,7 +114,8 @@ pub(crate) fn run_coordinator(
     };
     tcp::serve(&listen("coordinator", address)?, move |request| {
         let result = transfer(&request);
-        report(&format!("{request:?}: {result:?}"));
+        let text = result.as_ref().map_or_else(ToString::to_string, |()| "committed".into());
+        report(&format!("{} from {} to {}: {text}", request.amount, request.from, request.to));
         Some(result)
     })
 }

@@ -60,31 +60,28 @@ impl Model {
         Ok(())
     }
 
-    /// Writes forced and lazy records, creates and deletes segments, and shuts down.
+    /// Writes forced and lazy records, and creates and deletes segments.
     ///
     /// The lengths are arbitrary. They make batches of one to four sectors, in segments of eight.
-    fn run_workload(&mut self, log: Wal) -> Result<(), Box<dyn Error>> {
-        self.force(&log, ORDINARY, &[20])?;
-        self.force(&log, ORDINARY, &[280, 290, 10, 20])?;
-        self.append(&log, ORDINARY, &[30, 40])?;
-        self.force(&log, ORDINARY, &[200, 280, 280])?;
-        self.force(&log, ORDINARY, &[30])?;
-        self.force(&log, ORDINARY, &[600, 280, 5])?;
-        self.append(&log, ORDINARY, &[0])?;
+    fn run_workload(&mut self, log: &Wal) -> Result<(), Box<dyn Error>> {
+        self.force(log, ORDINARY, &[20])?;
+        self.force(log, ORDINARY, &[280, 290, 10, 20])?;
+        self.append(log, ORDINARY, &[30, 40])?;
+        self.force(log, ORDINARY, &[200, 280, 280])?;
+        self.force(log, ORDINARY, &[30])?;
+        self.force(log, ORDINARY, &[600, 280, 5])?;
+        self.append(log, ORDINARY, &[0])?;
 
         self.released = self.records.len() - 5;
         log.release(self.released as u64)?;
-        self.force(&log, ORDINARY, &[280, 280, 280, 280, 280])?;
-        self.force(&log, ORDINARY, &[10])?;
-        self.force(&log, ORDINARY, &[1500])?;
-        self.force(&log, ORDINARY, &[1500])?;
+        self.force(log, ORDINARY, &[280, 280, 280, 280, 280])?;
+        self.force(log, ORDINARY, &[10])?;
+        self.force(log, ORDINARY, &[1500])?;
+        self.force(log, ORDINARY, &[1500])?;
 
         self.released = self.records.len();
         log.release(self.released as u64)?;
-        self.append(&log, ORDINARY, &[100])?;
-
-        log.shutdown()?;
-        self.acknowledged = self.records.len();
+        self.append(log, ORDINARY, &[100])?;
         Ok(())
     }
 
@@ -158,18 +155,21 @@ fn workload_calls() -> Vec<&'static str> {
     let disk = Disk::default();
     let mut model = Model::default();
     let log = model.open(&disk).unwrap();
-    model.run_workload(log).unwrap();
+    model.run_workload(&log).unwrap();
+    drop(log);
     disk.calls()
 }
 
 /// Runs the workload until the fault stops it, and returns the disk and what it should contain.
-fn run_workload_with(fault: Fault) -> (Disk, Model) {
+fn run_workload_with(fault: Fault, at_call: usize) -> (Disk, Model) {
     let disk = Disk::default();
     let mut model = Model::default();
     disk.inject(fault);
     let opened = model.open(&disk);
     if let Ok(log) = opened {
-        model.run_workload(log).expect_err("the fault is reported");
+        let result = model.run_workload(&log);
+        // Otherwise the fault comes while the log is being dropped.
+        assert_eq!(result.is_err(), disk.calls().len() > at_call, "the fault is reported");
     }
     (disk, model)
 }
@@ -178,7 +178,7 @@ fn run_workload_with(fault: Fault) -> (Disk, Model) {
 fn every_acknowledged_record_survives_a_power_loss_at_any_system_call() {
     let mut crashes = 0;
     for call in 0..workload_calls().len() {
-        let (disk, model) = run_workload_with(Fault::PowerLoss { at_call: call });
+        let (disk, model) = run_workload_with(Fault::PowerLoss { at_call: call }, call);
         for crashed in disk.possible_crashes() {
             crashes += 1;
             if crashes % CRASHES_PER_NESTED_CRASH == 0 {
@@ -194,7 +194,7 @@ fn every_acknowledged_record_survives_a_power_loss_at_any_system_call() {
 fn every_acknowledged_record_survives_an_error_in_any_system_call() {
     for (index, call) in workload_calls().into_iter().enumerate() {
         let fault = Fault::Error { at_call: index, kind: ErrorKind::StorageFull };
-        let (disk, mut model) = run_workload_with(fault);
+        let (disk, mut model) = run_workload_with(fault, index);
         if call == "sync directory" {
             // The recovery finds a file whose name is not durable yet.
             model.check_crashes_during_recovery(&disk);
@@ -235,7 +235,6 @@ fn a_failed_log_rejects_all_calls_and_unlocks_its_directory() {
 
         let (reopened, _) = disk.open(|_| ()).expect("the directory is unlocked");
         reopened.force(&records).unwrap();
-        log.shutdown().unwrap_err();
     }
 }
 
@@ -298,7 +297,7 @@ fn after_a_clean_shutdown_every_flipped_bit_is_reported() {
     let log = model.open(&disk).unwrap();
     model.force(&log, ORDINARY, &[80, 190]).unwrap();
     model.append(&log, ORDINARY, &[300]).unwrap();
-    log.shutdown().unwrap();
+    drop(log);
 
     // One bit is flipped in each byte that is in use. The rest of each sector is padding.
     let header = 0..48;

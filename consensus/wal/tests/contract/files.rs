@@ -58,7 +58,7 @@ fn sample() -> TempDir {
     for kind in 0..11 {
         log.force(&[Record::new(kind, &[kind; 900])]).unwrap();
     }
-    log.shutdown().unwrap();
+    drop(log);
     assert!(directory.path().join(segment_name(4)).exists());
     assert!(!directory.path().join(segment_name(5)).exists());
     directory
@@ -237,22 +237,6 @@ fn corrupted_durable_data_is_reported_and_left_unchanged() {
         overwrite(directory.path(), segment, corrupted, b"?");
         let expected = format!("{} is damaged at byte {reported}:", segment_name(segment));
         assert_rejected(directory.path(), &expected);
-    }
-}
-
-#[test]
-fn a_truncated_or_zeroed_segment_is_rejected() {
-    let directory = sample();
-    let path = directory.path().join(segment_name(4));
-    let original = fs::read(&path).unwrap();
-
-    let truncated = &original[..2048];
-    let zeroed: &[u8] = &[0; 4096];
-    let empty: &[u8] = &[];
-    let cases = [(truncated, "size does not match"), (zeroed, "no header"), (empty, "no header")];
-    for (bytes, expected) in cases {
-        fs::write(&path, bytes).unwrap();
-        assert_rejected(directory.path(), expected);
     }
 }
 

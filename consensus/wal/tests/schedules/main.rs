@@ -83,7 +83,7 @@ fn a_commit_that_fails_or_panics_wakes_all_waiters() {
                     scope.spawn(|| log.force(&[Record::new(1, b"")]).unwrap_err());
                 }
             });
-            log.shutdown().unwrap_err();
+            log.force(&[]).unwrap_err();
         });
         assert!(schedules > 50);
     }
