@@ -227,8 +227,9 @@ impl<R: Resource> ParticipantState<R> {
     ///
     /// If a crash loses the record, the participant recovers in doubt and is told again.
     pub fn decide(&mut self, tx: TxId, outcome: Outcome) -> Option<Record> {
-        let operation = self.prepared.remove(&tx)?;
+        let operation = self.prepared.get(&tx)?.clone();
         self.call(|resource| resource.decide(&operation, outcome));
+        self.prepared.remove(&tx); // After a panic, the transaction must stay in doubt.
         Some(Record::Decided(tx, outcome))
     }
 
