@@ -1,14 +1,14 @@
 //! Compares Raft's variants. Three nodes in one process replicate a counter.
 //!
-//! The sweep is over the time that a save takes. The channel variant saves all queued commands at
-//! once and the lock variant saves each one separately, so `contended` mostly measures batching.
+//! The channel variant saves all queued commands at once and the lock variant saves each one
+//! separately, so both sweeps, over the time of a save and over the clients, measure batching.
 
 use std::cell::LazyCell;
 use std::sync::{Arc, RwLock};
 use std::time::{Duration, Instant};
 use std::{mem, thread};
 
-use benches::{Group, Run, SAVE, time_threads};
+use benches::{Group, Run, SAVE, Sweep, time_threads};
 use criterion::{Bencher, BenchmarkId};
 use raft::{Config, Message, NodeId, ProposeError, channel, lock};
 
@@ -22,6 +22,7 @@ fn main() {
     let mut run = Run::start("raft", "time per command", benches::criterion_for_slow_calls());
     run.group("alone", ALONE, alone);
     run.sweep("contended", CONTENDED, SAVE, contended);
+    run.sweep("crowded", CROWDED, Sweep { values: &[2.0, 16.0, 64.0], unit: "clients" }, crowded);
     run.finish();
 }
 
@@ -40,6 +41,16 @@ fn contended(group: &mut Group<'_>, millis: f64) {
     let save_time = Duration::from_secs_f64(millis / 1e3);
     group.bench_function(id("channel"), commit::<channel::Node<_, _>>(CLIENTS, save_time));
     group.bench_function(id("lock"), commit::<lock::Node<_, _>>(CLIENTS, save_time));
+}
+
+const CROWDED: &str = "More and more clients commit commands, and a save takes 1 ms.";
+
+fn crowded(group: &mut Group<'_>, clients: f64) {
+    let clients = clients as usize;
+    let id = |name| BenchmarkId::new(name, clients);
+    let save_time = Duration::from_millis(1);
+    group.bench_function(id("channel"), commit::<channel::Node<_, _>>(clients, save_time));
+    group.bench_function(id("lock"), commit::<lock::Node<_, _>>(clients, save_time));
 }
 
 /// Each client adds one to the counter, and waits until the leader has applied that command.

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context as _, bail};
-use bench_results::{Step, verdict};
+use bench_results::{Step, median_time, verdict};
 
 use crate::record::{Record, Rows};
 use crate::{mistake, service};
@@ -38,6 +38,7 @@ impl Comparisons {
             let text = match name {
                 "origin" => format!("{}\n", self.recipes.origin),
                 "verdict" => self.verdict(page),
+                "group commit" => self.group_commit().context("raft/crowded has no results")?,
                 "mistakes" => mistake::list(root)?,
                 "service" => {
                     format!("{}\n{}\n", service::table(&self.service.rows), self.service.origin)
@@ -47,6 +48,18 @@ impl Comparisons {
             new += &format!("<!-- generated: {name} -->\n\n{text}\n<!-- end -->{rest}");
         }
         Ok(new)
+    }
+
+    /// Returns a table of the commands per second that Raft's variants commit.
+    fn group_commit(&self) -> Option<String> {
+        let runs = self.recipes.runs("raft", "crowded")?;
+        let mut text = "| Clients | Channel | Lock |\n|--:|--:|--:|\n".to_owned();
+        for (index, row) in runs[0].rows.iter().enumerate() {
+            let clients = row.value?;
+            let rate = |variant| Some(clients * 1e9 / median_time(runs, index, variant)?);
+            text += &format!("| {clients} | {:.0} | {:.0} |\n", rate("channel")?, rate("lock")?);
+        }
+        Some(text)
     }
 
     /// Says in one sentence which variant is faster, for the recipe of one page.
