@@ -77,6 +77,17 @@ fn every_recipe_page_adds_the_crates_that_its_examples_use() {
     }
 }
 
+/// Otherwise a broken recipe would hang in `contract`, and never print a trace.
+#[test]
+fn every_recipe_runs_its_schedule_tests_first() {
+    for recipe in subfolders(&GROUPS) {
+        if is_file(&recipe.join("tests/schedules/main.rs")) {
+            let is_first = read(recipe.join("Cargo.toml")).contains("name = \"all_schedules\"");
+            assert!(is_first, "{} must call its schedule tests `all_schedules`", recipe.display());
+        }
+    }
+}
+
 /// rustdoc and the book hide a line that starts with `# `, but GitHub shows it, and it breaks a paste.
 #[test]
 fn no_recipe_page_has_hidden_lines() {

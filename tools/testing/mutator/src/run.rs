@@ -32,7 +32,7 @@ pub(crate) const DIAGRAM: &str = "diagram.html";
 /// A test, and what it does without a mutant.
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct Test {
-    /// The name of the program and of the test in it, as in `schedules lock::guarantees::a_test`.
+    /// The program's folder and the name of the test, as in `schedules lock::guarantees::a_test`.
     pub(crate) name: String,
     pub(crate) program: PathBuf,
     pub(crate) usage: Usage,
@@ -62,7 +62,9 @@ pub(crate) enum Outcome {
 /// Runs each test of a program without a mutant. `folder` is the package's folder.
 pub(crate) fn measure_tests(program: &Path, folder: &Path) -> Result<Vec<Test>> {
     let file_name = program.file_name().unwrap_or_default().to_string_lossy();
-    let kind = file_name.split('-').next().unwrap_or_default();
+    let target = file_name.split('-').next().unwrap_or_default();
+    // The target `all_schedules` is in the folder `schedules`.
+    let kind = target.trim_start_matches("all_");
     let list = String::from_utf8(Command::new(program).arg("--list").output()?.stdout)?;
 
     let mut tests = Vec::new();
