@@ -13,6 +13,7 @@ use std::sync::{Arc, Weak};
 
 use crossbeam_channel::{Receiver, Sender, TrySendError};
 use tokio::sync::mpsc;
+pub use tokio::sync::mpsc::error::TryRecvError;
 use tokio::task::coop::consume_budget;
 
 /// The number of commands that can be queued before callers wait for the hub's task.
@@ -164,9 +165,24 @@ impl<T> Subscriber<T> {
         consume_budget().await;
 
         let delivery = self.next_delivery().await?;
-        let missed = delivery.number - self.next_number;
-        self.next_number = delivery.number + 1;
-        Some(Received { missed, message: T::clone(&delivery.message) })
+        Some(self.accept(&delivery))
+    }
+
+    /// Returns the next message without waiting.
+    ///
+    /// # Errors
+    ///
+    /// If no message is waiting. The error is `Disconnected` if the hub is closed, or else `Empty`.
+    /// A `publish` or `close` shows here only after the hub's task has handled it.
+    pub fn try_recv(&mut self) -> Result<Received<T>, TryRecvError>
+    where
+        T: Clone,
+    {
+        match self.deliveries.try_recv() {
+            Ok(delivery) => Ok(self.accept(&delivery)),
+            Err(crossbeam_channel::TryRecvError::Empty) => Err(TryRecvError::Empty),
+            Err(crossbeam_channel::TryRecvError::Disconnected) => Err(TryRecvError::Disconnected),
+        }
     }
 
     /// Returns the number of messages that are waiting for this subscriber.
@@ -177,6 +193,16 @@ impl<T> Subscriber<T> {
     /// Returns `true` if no message is waiting for this subscriber.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
+    }
+
+    /// Clones the message of a delivery, and counts the gap since the previous one.
+    fn accept(&mut self, delivery: &Delivery<T>) -> Received<T>
+    where
+        T: Clone,
+    {
+        let missed = delivery.number - self.next_number;
+        self.next_number = delivery.number + 1;
+        Received { missed, message: T::clone(&delivery.message) }
     }
 
     async fn next_delivery(&mut self) -> Option<Delivery<T>> {
@@ -192,10 +218,15 @@ impl<T> Subscriber<T> {
 
 async fn run_hub<T>(mut inbox: mpsc::Receiver<Command<T>>) {
     let mut subscriptions: Vec<Subscription<T>> = Vec::new();
+    let mut next_cleanup = 0;
 
     while let Some(command) = inbox.recv().await {
-        // This is the one place where subscriptions of dropped subscribers end.
-        subscriptions.retain(|subscription| !subscription.wakeups.is_closed());
+        // This is the one place where subscriptions of dropped subscribers end. Scanning the list
+        // for every `Subscribe` would take quadratic time, so that waits until it has doubled.
+        if matches!(command, Command::Publish(_)) || subscriptions.len() >= next_cleanup {
+            subscriptions.retain(|subscription| !subscription.wakeups.is_closed());
+            next_cleanup = 2 * subscriptions.len();
+        }
 
         match command {
             Command::Subscribe(subscription) => subscriptions.push(subscription),
@@ -229,6 +260,8 @@ impl<T> Subscription<T> {
         self.next_number += 1;
 
         if let Err(TrySendError::Full(delivery)) = self.sender.try_send(delivery) {
+            // If the subscriber has just taken the oldest message itself, this removes the next one
+            // needlessly. The subscriber is still told that it has missed it.
             let _oldest = self.receiver.try_recv();
             // This is the only sender, so the space that was just freed is still free.
             let _ = self.sender.try_send(delivery);

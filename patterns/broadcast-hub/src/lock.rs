@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+pub use tokio::sync::mpsc::error::TryRecvError;
 use tokio::task::coop::consume_budget;
 
 /// Sends every message to every subscriber.
@@ -167,20 +168,25 @@ impl<T> Subscriber<T> {
         loop {
             // Created before the check, so that it also sees a change right after the check.
             let changed = self.shared.changed.notified();
-            {
-                let state = self.shared.state.lock();
-                let missed = state.start().saturating_sub(self.next);
-                if let Some(message) = state.get(self.next + missed) {
-                    drop(state);
-                    self.next += missed + 1;
-                    return Some(Received { missed, message: T::clone(&message) });
-                }
-                if state.closed {
-                    return None;
-                }
+            match self.shared.try_recv(&mut self.next) {
+                Ok(received) => return Some(received),
+                Err(TryRecvError::Disconnected) => return None,
+                Err(TryRecvError::Empty) => {}
             }
             changed.await;
         }
+    }
+
+    /// Returns the next message without waiting.
+    ///
+    /// # Errors
+    ///
+    /// If no message is waiting. The error is `Disconnected` if the hub is closed, or else `Empty`.
+    pub fn try_recv(&mut self) -> Result<Received<T>, TryRecvError>
+    where
+        T: Clone,
+    {
+        self.shared.try_recv(&mut self.next)
     }
 
     /// Returns the number of messages that are waiting for this subscriber.
@@ -209,6 +215,21 @@ impl<T> Drop for Subscriber<T> {
 }
 
 impl<T> Shared<T> {
+    /// Returns the oldest message whose number is at least `next`, and moves `next` past it.
+    fn try_recv(&self, next: &mut u64) -> Result<Received<T>, TryRecvError>
+    where
+        T: Clone,
+    {
+        let state = self.state.lock();
+        let missed = state.start().saturating_sub(*next);
+        if let Some(message) = state.get(*next + missed) {
+            drop(state);
+            *next += missed + 1;
+            return Ok(Received { missed, message: T::clone(&message) });
+        }
+        if state.closed { Err(TryRecvError::Disconnected) } else { Err(TryRecvError::Empty) }
+    }
+
     fn close(&self) {
         self.state.lock().closed = true;
         self.changed.notify_waiters();

@@ -5,10 +5,11 @@
 //! `unsafe`. Dropping a guard sends its `Arc` back to the owner.
 //!
 //! The owner queues the callers and serves them in order of arrival, so no caller starves. It never
-//! waits for anything but the next request, so it can always answer `try_read`.
+//! waits for anything but the next request, so it can always answer `try_read` and `try_write`.
 
 use std::collections::VecDeque;
 use std::fmt;
+use std::marker::PhantomData;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, Sender, SyncSender, sync_channel};
@@ -39,11 +40,15 @@ pub struct RwLock<T> {
     owner: Option<JoinHandle<()>>,
 }
 
+/// Makes a guard `Sync` but not `Send`, so that a spawned task cannot hold it across an `.await`.
+type NotSend = PhantomData<std::sync::MutexGuard<'static, ()>>;
+
 /// Shared access to the value, which ends when this guard is dropped.
 #[must_use = "the lock is released as soon as this guard is dropped"]
 pub struct ReadGuard<'a, T> {
     lock: &'a RwLock<T>,
     value: Option<Arc<T>>,
+    not_send: NotSend,
 }
 
 /// Exclusive access to the value, which ends when this guard is dropped.
@@ -51,12 +56,14 @@ pub struct ReadGuard<'a, T> {
 pub struct WriteGuard<'a, T> {
     lock: &'a RwLock<T>,
     value: Option<Arc<T>>,
+    not_send: NotSend,
 }
 
 #[derive(Debug)]
 enum Request<T> {
     Acquire(Waiter<T>),
     TryRead(Reply<T>),
+    TryWrite(Reply<T>),
     Release(Option<Arc<T>>),
 }
 
@@ -66,7 +73,7 @@ enum Waiter<T> {
     Writer(Reply<T>),
 }
 
-/// Only `try_read` can get `None`.
+/// Only `try_read` and `try_write` can get `None`.
 type Reply<T> = SyncSender<Option<Arc<T>>>;
 
 impl<T> RwLock<T> {
@@ -91,7 +98,7 @@ impl<T> RwLock<T> {
     /// Acquires shared access, blocking while a writer is active or waiting.
     pub fn read(&self) -> ReadGuard<'_, T> {
         let value = self.ask(|reply| Request::Acquire(Waiter::Reader(reply)));
-        ReadGuard { lock: self, value }
+        ReadGuard { lock: self, value, not_send: PhantomData }
     }
 
     /// Acquires shared access, or returns `None` if a writer is active or waiting.
@@ -99,13 +106,21 @@ impl<T> RwLock<T> {
     /// It waits only for the reply of the thread that owns the value.
     pub fn try_read(&self) -> Option<ReadGuard<'_, T>> {
         let value = self.ask(Request::TryRead)?;
-        Some(ReadGuard { lock: self, value: Some(value) })
+        Some(ReadGuard { lock: self, value: Some(value), not_send: PhantomData })
     }
 
     /// Acquires exclusive access, blocking until that is possible.
     pub fn write(&self) -> WriteGuard<'_, T> {
         let value = self.ask(|reply| Request::Acquire(Waiter::Writer(reply)));
-        WriteGuard { lock: self, value }
+        WriteGuard { lock: self, value, not_send: PhantomData }
+    }
+
+    /// Acquires exclusive access, or returns `None` if the lock is held or a caller is waiting.
+    ///
+    /// It waits only for the reply of the thread that owns the value.
+    pub fn try_write(&self) -> Option<WriteGuard<'_, T>> {
+        let value = self.ask(Request::TryWrite)?;
+        Some(WriteGuard { lock: self, value: Some(value), not_send: PhantomData })
     }
 
     fn ask(&self, request: impl FnOnce(Reply<T>) -> Request<T>) -> Option<Arc<T>> {
@@ -130,6 +145,11 @@ fn run_owner<T>(value: Arc<T>, requests: Receiver<Request<T>>) {
             Request::Acquire(waiter) => queue.push_back(waiter),
             Request::TryRead(reply) => {
                 let lent = if queue.is_empty() { value.clone() } else { None };
+                reply.send(lent).expect("the caller is waiting for the reply");
+            }
+            Request::TryWrite(reply) => {
+                // If the lock is free, the queue is empty.
+                let lent = value.take_if(|value| Arc::strong_count(value) == 1);
                 reply.send(lent).expect("the caller is waiting for the reply");
             }
             // A reader's clone replaces the owner's, so there is one clone fewer.

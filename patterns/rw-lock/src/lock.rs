@@ -1,14 +1,16 @@
-//! A readers-writer lock built on a mutex and two condition variables.
+//! A readers-writer lock built on a mutex and condition variables.
 //!
 //! The mutex protects a few counters and is never held while a caller uses the value. Each reader
 //! gets a clone of an `Arc<T>`. A writer gets the only one, which allows mutable access without
 //! `unsafe`.
 //!
 //! The lock is *phase-fair*: readers and writers take turns. A waiting writer blocks new readers,
-//! and a writer that finishes admits all waiting readers before the next writer. Writers take
-//! numbered tickets and run in that order. As a result, no caller starves.
+//! and a writer that finishes admits all waiting readers before the next writer. Writers wait in
+//! a queue, and only the first one is woken. As a result, no caller starves.
 
+use std::collections::VecDeque;
 use std::fmt;
+use std::marker::PhantomData;
 use std::mem;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
@@ -33,18 +35,20 @@ use parking_lot::{Condvar, Mutex};
 /// drop(writer);
 /// assert_eq!(fruits.read().len(), 2);
 /// ```
-#[derive(Debug)]
 pub struct RwLock<T> {
     state: Mutex<State<T>>,
     readers_turn: Condvar,
-    writers_turn: Condvar,
 }
+
+/// Makes a guard `Sync` but not `Send`, so that a spawned task cannot hold it across an `.await`.
+type NotSend = PhantomData<std::sync::MutexGuard<'static, ()>>;
 
 /// Shared access to the value, which ends when this guard is dropped.
 #[must_use = "the lock is released as soon as this guard is dropped"]
 pub struct ReadGuard<'a, T> {
     lock: &'a RwLock<T>,
     value: Option<Arc<T>>,
+    not_send: NotSend,
 }
 
 /// Exclusive access to the value, which ends when this guard is dropped.
@@ -52,18 +56,19 @@ pub struct ReadGuard<'a, T> {
 pub struct WriteGuard<'a, T> {
     lock: &'a RwLock<T>,
     value: Option<Arc<T>>,
+    not_send: NotSend,
 }
 
-#[derive(Debug)]
 struct State<T> {
     /// This is `None` while a writer has the value.
     value: Option<Arc<T>>,
     /// The readers that hold the lock, including those that were admitted but have yet to wake up.
     active_readers: usize,
     waiting_readers: usize,
-    /// The number of writes requested so far, which is also the next writer's ticket.
-    writes_requested: u64,
-    /// The number of writes finished so far, which is also the ticket that may write next.
+    /// The active writer, if any, and then the waiting ones. Each has its own condition variable,
+    /// because a shared one could not wake a particular writer.
+    writers: VecDeque<Arc<Condvar>>,
+    /// A waiting reader knows that it has been admitted when this changes.
     writes_finished: u64,
 }
 
@@ -74,14 +79,10 @@ impl<T> RwLock<T> {
             value: Some(Arc::new(value)),
             active_readers: 0,
             waiting_readers: 0,
-            writes_requested: 0,
+            writers: VecDeque::new(),
             writes_finished: 0,
         };
-        Self {
-            state: Mutex::new(state),
-            readers_turn: Condvar::new(),
-            writers_turn: Condvar::new(),
-        }
+        Self { state: Mutex::new(state), readers_turn: Condvar::new() }
     }
 
     /// Acquires shared access. If a writer is active or waiting, this blocks until one has finished.
@@ -89,7 +90,7 @@ impl<T> RwLock<T> {
         let mut state = self.state.lock();
 
         let writes_finished = state.writes_finished;
-        if state.writes_requested == writes_finished {
+        if state.writers.is_empty() {
             state.active_readers += 1;
         } else {
             // The next writer to finish counts this reader as active.
@@ -98,29 +99,39 @@ impl<T> RwLock<T> {
                 self.readers_turn.wait(&mut state);
             }
         }
-        ReadGuard { lock: self, value: state.value.clone() }
+        ReadGuard { lock: self, value: state.value.clone(), not_send: PhantomData }
     }
 
     /// Acquires shared access, or returns `None` if a writer is active or waiting.
     pub fn try_read(&self) -> Option<ReadGuard<'_, T>> {
         let mut state = self.state.lock();
-        if state.writes_requested != state.writes_finished {
+        if !state.writers.is_empty() {
             return None;
         }
         state.active_readers += 1;
-        Some(ReadGuard { lock: self, value: state.value.clone() })
+        Some(ReadGuard { lock: self, value: state.value.clone(), not_send: PhantomData })
     }
 
     /// Acquires exclusive access, blocking until that is possible.
     pub fn write(&self) -> WriteGuard<'_, T> {
-        let mut state = self.state.lock();
+        let turn = Arc::new(Condvar::new());
 
-        let ticket = state.writes_requested;
-        state.writes_requested += 1;
-        while state.writes_finished != ticket || state.active_readers > 0 {
-            self.writers_turn.wait(&mut state);
+        let mut state = self.state.lock();
+        state.writers.push_back(Arc::clone(&turn));
+        while !Arc::ptr_eq(&state.writers[0], &turn) || state.active_readers > 0 {
+            turn.wait(&mut state);
         }
-        WriteGuard { lock: self, value: state.value.take() }
+        WriteGuard { lock: self, value: state.value.take(), not_send: PhantomData }
+    }
+
+    /// Acquires exclusive access, or returns `None` if the lock is held or a caller is waiting.
+    pub fn try_write(&self) -> Option<WriteGuard<'_, T>> {
+        let mut state = self.state.lock();
+        if !state.writers.is_empty() || state.active_readers > 0 {
+            return None;
+        }
+        state.writers.push_back(Arc::new(Condvar::new()));
+        Some(WriteGuard { lock: self, value: state.value.take(), not_send: PhantomData })
     }
 }
 
@@ -131,9 +142,10 @@ impl<T> Drop for ReadGuard<'_, T> {
 
         let mut state = self.lock.state.lock();
         state.active_readers -= 1;
-        if state.active_readers == 0 {
-            // Only one writer has the right ticket, and `notify_one` might wake another.
-            self.lock.writers_turn.notify_all();
+        if state.active_readers == 0
+            && let Some(writer) = state.writers.front()
+        {
+            writer.notify_one();
         }
     }
 }
@@ -142,14 +154,15 @@ impl<T> Drop for WriteGuard<'_, T> {
     fn drop(&mut self) {
         let mut state = self.lock.state.lock();
         state.value = self.value.take();
+        state.writers.pop_front();
         state.writes_finished += 1;
 
         // Admitting the readers here, before they wake up, keeps the next writer from overtaking.
         state.active_readers = mem::take(&mut state.waiting_readers);
         if state.active_readers > 0 {
             self.lock.readers_turn.notify_all();
-        } else {
-            self.lock.writers_turn.notify_all();
+        } else if let Some(writer) = state.writers.front() {
+            writer.notify_one();
         }
     }
 }
@@ -173,6 +186,16 @@ impl<T> Deref for WriteGuard<'_, T> {
 impl<T> DerefMut for WriteGuard<'_, T> {
     fn deref_mut(&mut self) -> &mut T {
         self.value.as_mut().and_then(Arc::get_mut).expect("a writer has the only `Arc`")
+    }
+}
+
+// A derived implementation would hold the mutex while it formats the value.
+impl<T: fmt::Debug> fmt::Debug for RwLock<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.try_read() {
+            Some(value) => f.debug_tuple("RwLock").field(&value).finish(),
+            None => f.write_str("RwLock(<locked>)"),
+        }
     }
 }
 
