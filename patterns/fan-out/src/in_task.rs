@@ -12,13 +12,13 @@
 use std::collections::VecDeque;
 use std::fmt;
 use std::future::{Pending, pending, poll_fn};
+use std::iter::Fuse;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
-use futures_util::stream::{self, Fuse, FuturesUnordered};
-use futures_util::{Stream, StreamExt};
+use futures_util::stream::{FuturesUnordered, StreamExt};
 use pin_project_lite::pin_project;
-use tokio::task::coop::{Unconstrained, has_budget_remaining, poll_proceed, unconstrained};
+use tokio::task::coop::{Unconstrained, consume_budget, has_budget_remaining, unconstrained};
 
 /// Runs `work` on every item, at most `limit` at a time, and returns the results in item order.
 ///
@@ -97,7 +97,7 @@ where
     Ok(sort_by_index(results))
 }
 
-/// A fan-out that can read a stream, stop early, and handle each result as soon as it is ready.
+/// A fan-out that can stop early, and handle each result as soon as it is ready.
 ///
 /// # Examples
 ///
@@ -124,7 +124,7 @@ where
 // adapter in a field, rustc could not prove that a task which borrows its items is `Send`.
 #[must_use = "no work is done until `for_each`, `try_for_each` or `in_order` is awaited"]
 pub struct FanOut<Input, Item, Work, Fut, Stop = Pending<()>> {
-    input: Pin<Box<Fuse<Input>>>,
+    input: Fuse<Input>,
     /// The items that the caller has added while handling results.
     pushed: VecDeque<Item>,
     limit: usize,
@@ -135,9 +135,9 @@ pub struct FanOut<Input, Item, Work, Fut, Stop = Pending<()>> {
     stop: Option<Pin<Box<Unconstrained<Stop>>>>,
 }
 
-impl<Iter, Item, Work, Fut> FanOut<stream::Iter<Iter>, Item, Work, Fut>
+impl<Input, Item, Work, Fut> FanOut<Input, Item, Work, Fut>
 where
-    Iter: Iterator<Item = Item>,
+    Input: Iterator<Item = Item>,
     Work: FnMut(Item) -> Fut,
     Fut: Future,
 {
@@ -148,30 +148,11 @@ where
     /// # Panics
     ///
     /// If `limit` is 0.
-    pub fn new(items: impl IntoIterator<IntoIter = Iter>, limit: usize, work: Work) -> Self {
-        Self::from_stream(stream::iter(items), limit, work)
-    }
-}
-
-impl<Input, Item, Work, Fut> FanOut<Input, Item, Work, Fut>
-where
-    Input: Stream<Item = Item>,
-    Work: FnMut(Item) -> Fut,
-    Fut: Future,
-{
-    /// Like [`new`](Self::new), but reads the items from a stream.
-    ///
-    /// The stream is not polled while the fan-out is full or stopped. So it must not wait for a lock,
-    /// a permit or a rate limiter that the work also uses, or the two can deadlock.
-    ///
-    /// # Panics
-    ///
-    /// If `limit` is 0.
-    pub fn from_stream(items: Input, limit: usize, work: Work) -> Self {
+    pub fn new(items: impl IntoIterator<IntoIter = Input>, limit: usize, work: Work) -> Self {
         assert!(limit > 0, "the limit must be at least 1: use `usize::MAX` for no limit");
 
         Self {
-            input: Box::pin(items.fuse()),
+            input: items.into_iter().fuse(),
             pushed: VecDeque::new(),
             limit,
             work,
@@ -197,7 +178,7 @@ where
 
 impl<Input, Item, Work, Fut, Stop, T> FanOut<Input, Item, Work, Fut, Stop>
 where
-    Input: Stream<Item = Item>,
+    Input: Iterator<Item = Item>,
     Work: FnMut(Item) -> Fut,
     Fut: Future<Output = T>,
     Stop: Future,
@@ -262,44 +243,44 @@ where
 
     /// Returns `None` if nothing is running and nothing is left to start.
     async fn next_result(&mut self) -> Option<(usize, T)> {
+        // Lets other tasks run now and then, even if the work never waits. This happens once per
+        // result and not once per poll, or fan-outs that only wait could use up the task's budget.
+        consume_budget().await;
         poll_fn(|context| self.poll_result(context)).await
     }
 
     /// Polls for a result and the index of its item. If there is none, it starts more items.
     fn poll_result(&mut self, context: &mut Context<'_>) -> Poll<Option<(usize, T)>> {
-        // Lets other tasks run now and then, even if the work never waits.
-        ready!(poll_proceed(context)).made_progress();
-
         // Even a full fan-out polls the stop future, which may need several polls, or hold a lock.
         self.poll_stop(context);
 
-        // The running work goes first, because a busy input could use up the task's whole budget.
-        if let Poll::Ready(Some(result)) = self.running.poll_next_unpin(context) {
-            return Poll::Ready(Some(result));
+        // Results go first, because handling one may add items or stop the fan-out.
+        let first_poll = self.running.poll_next_unpin(context);
+        if matches!(first_poll, Poll::Ready(Some(_))) {
+            return first_poll;
         }
 
+        let already_running = self.running.len();
         while self.running.len() < self.limit {
-            match self.poll_item(context) {
-                Poll::Ready(Some(item)) => self.start(item),
-                // An empty set would report the end, although more input may arrive.
-                Poll::Pending if self.running.is_empty() => return Poll::Pending,
-                Poll::Pending | Poll::Ready(None) => break,
-            }
+            let Some(item) = self.next_item(context) else { break };
+            self.start(item);
+        }
+
+        // Only new items need a second poll. Otherwise each level of nesting would double the polls.
+        if self.running.len() == already_running {
+            return first_poll;
         }
         self.running.poll_next_unpin(context)
     }
 
-    /// Polls for the next item to start.
-    fn poll_item(&mut self, context: &mut Context<'_>) -> Poll<Option<Item>> {
+    /// Returns the next item to start, unless the fan-out has been stopped.
+    fn next_item(&mut self, context: &mut Context<'_>) -> Option<Item> {
         self.poll_stop(context);
-        if self.stop.is_none() {
-            return Poll::Ready(None);
+        let is_stopped = self.stop.is_none();
+        if is_stopped {
+            return None;
         }
-
-        match self.pushed.pop_front() {
-            Some(item) => Poll::Ready(Some(item)),
-            None => self.input.poll_next_unpin(context),
-        }
+        self.pushed.pop_front().or_else(|| self.input.next())
     }
 
     fn poll_stop(&mut self, context: &mut Context<'_>) {

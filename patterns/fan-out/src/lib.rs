@@ -1,8 +1,8 @@
 //! Runs an async function on many items, at most N at a time, and collects the results.
 //!
 //! [`fan_out()`] returns the results in item order, whichever finishes first, and [`try_fan_out`]
-//! stops at the first error. Use a [`FanOut`] to handle each result as soon as it is ready, if the
-//! work discovers more work, or if the items come from a stream.
+//! stops at the first error. Use a [`FanOut`] to handle each result as soon as it is ready, or if
+//! the work discovers more work.
 //!
 //! ```
 //! use fan_out::fan_out;

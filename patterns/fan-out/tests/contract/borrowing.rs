@@ -7,7 +7,7 @@ use std::collections::HashSet;
 use std::rc::Rc;
 
 use fan_out::{FanOut, fan_out, try_fan_out};
-use futures_util::{FutureExt, stream};
+use futures_util::FutureExt;
 use shutdown::Shutdown;
 
 use crate::{finish, sleep_seconds};
@@ -96,19 +96,6 @@ async fn the_handler_may_push_borrowed_items() {
         assert_eq!(sizes, [("/", 1), ("/about", 6)]);
     }
     spawned(handler()).await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_stream_may_borrow_and_need_not_be_pinned() {
-    spawned(async {
-        let client = Client { seconds: 1 };
-        let urls = urls();
-
-        let input = stream::unfold(urls.iter(), async |mut rest| Some((rest.next()?, rest)));
-        let results = FanOut::from_stream(input, 2, |url| fetch(&client, url));
-        assert_eq!(results.in_order().await, [1, 6]);
-    })
-    .await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -8,9 +8,11 @@ use std::cell::Cell;
 use std::future::{poll_fn, ready};
 use std::iter;
 use std::rc::Rc;
+use std::task::Poll;
 
 use fan_out::{FanOut, fan_out, try_fan_out};
-use futures_util::{StreamExt, stream};
+use futures_util::FutureExt;
+use futures_util::future::{LocalBoxFuture, join_all};
 use shutdown::Shutdown;
 use tokio::sync::{Mutex, oneshot};
 use tokio::task::coop::consume_budget;
@@ -18,7 +20,7 @@ use tokio::task::yield_now;
 use tokio::time::Instant;
 use tracing::{Instrument, Span, info_span};
 
-use crate::{finish, sleep_seconds};
+use crate::{finish, finish_in_polls, sleep_seconds};
 
 #[tokio::test(start_paused = true)]
 async fn for_each_handles_each_result_as_soon_as_it_is_ready() {
@@ -72,20 +74,6 @@ async fn an_error_from_the_handler_drops_the_running_work_and_the_queue() {
     assert_eq!(finish(outcome).await, Err("enough"));
     assert_eq!(handled, [1, 2]);
     assert_eq!(Rc::strong_count(&connection), 1);
-}
-
-#[tokio::test(start_paused = true)]
-async fn an_input_stream_that_waits_loses_no_item() {
-    let input = stream::iter([4, 1, 3]).then(sleep_seconds);
-    let results = FanOut::from_stream(input, 2, sleep_seconds);
-    assert_eq!(finish(results.in_order()).await, [4, 1, 3]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn an_idle_input_stream_does_not_hold_back_results() {
-    let input = stream::iter([1]).chain(stream::pending());
-    let first = FanOut::from_stream(input, 2, sleep_seconds).try_for_each(|result, _| Err(result));
-    assert_eq!(finish(first).await, Err(1));
 }
 
 #[tokio::test(start_paused = true)]
@@ -181,14 +169,6 @@ async fn a_stop_from_the_work_function_keeps_the_next_item_from_starting() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stop_ends_the_wait_for_an_idle_input_stream() {
-    // The second item outlasts the stop, whose future panics if it is polled again.
-    let input = stream::iter([1, 9]).chain(stream::pending());
-    let results = FanOut::from_stream(input, 2, sleep_seconds).until(sleep_seconds(5));
-    assert_eq!(finish(results.in_order()).await, [1, 9]);
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_stop_is_noticed_however_little_of_the_tasks_budget_is_left() {
     // Tokio's budget is 128 operations.
     for used in 0..200 {
@@ -271,16 +251,39 @@ async fn items_that_never_wait_do_not_starve_one_that_was_woken() {
     assert!(received[..5].contains(&"woken"), "{received:?}");
 }
 
-/// Like a channel, this input uses up the task's budget, and nothing passes its filter.
-#[tokio::test]
-async fn a_busy_input_stream_does_not_starve_the_running_items() {
-    let read = Cell::new(0);
-    let rejected = stream::iter(0..100_000).then(|_| consume_budget()).filter_map(|()| {
-        read.set(read.get() + 1);
-        ready(None)
-    });
-    let results = FanOut::from_stream(stream::iter([1]).chain(rejected), 8, ready);
+#[tokio::test(start_paused = true)]
+async fn fan_outs_that_only_wait_do_not_wake_their_task() {
+    // A short `join_all` polls all its futures every time, and 12 x 12 exceeds the task's budget.
+    for side in [1, 12, 100] {
+        let row = |_| join_all((0..side).map(|_| fan_out([1], 1, sleep_seconds)));
+        // The task may yield once for each fan-out that it starts, but then it must come to rest.
+        let max_polls = 5 + side * side;
+        finish_in_polls(max_polls, join_all((0..side).map(row))).await;
+    }
+}
 
-    assert_eq!(results.try_for_each(|result, _| Err(result)).await, Err(1));
-    assert!(read.get() < 1_000, "{} items were read first", read.get());
+/// Wraps `work` in `depth` fan-outs of one item each.
+fn nest(depth: usize, work: LocalBoxFuture<'_, ()>) -> LocalBoxFuture<'_, ()> {
+    (0..depth).fold(work, |inner, _| fan_out([inner], 1, |item| item).map(drop).boxed_local())
+}
+
+#[tokio::test(start_paused = true)]
+async fn fan_outs_may_be_nested_deeper_than_the_tasks_budget() {
+    finish_in_polls(5, nest(200, ready(()).boxed_local())).await;
+}
+
+#[test]
+fn nesting_does_not_multiply_the_polls_of_work_that_wakes_itself() {
+    let polls = Cell::new(0);
+    let work = poll_fn(|context| {
+        polls.update(|count| count + 1);
+        context.waker().wake_by_ref();
+        Poll::Pending
+    });
+
+    let mut task = tokio_test::task::spawn(nest(10, work.boxed_local()));
+    for expected in 1..=3 {
+        assert!(task.poll().is_pending());
+        assert_eq!(polls.get(), expected);
+    }
 }

@@ -52,3 +52,17 @@ async fn finish<F: Future>(future: F) -> F::Output {
         output = future => output,
     }
 }
+
+/// Awaits a future, but fails if that takes more than `max_polls` polls.
+///
+/// A timeout would not do, because the paused clock stands still while a task spins.
+async fn finish_in_polls<F: Future>(max_polls: usize, future: F) -> F::Output {
+    let mut future = std::pin::pin!(future);
+    let mut polls = 0;
+    let counted = std::future::poll_fn(|context| {
+        polls += 1;
+        assert!(polls <= max_polls, "{max_polls} polls are not enough");
+        future.as_mut().poll(context)
+    });
+    finish(counted).await
+}

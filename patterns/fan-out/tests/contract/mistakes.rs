@@ -5,7 +5,7 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use fan_out::{FanOut, fan_out};
+use fan_out::fan_out;
 use futures_util::{StreamExt, stream};
 use shutdown::Shutdown;
 use tokio::sync::Semaphore;
@@ -36,18 +36,6 @@ async fn awaiting_between_two_results_deadlocks() {
         }
     };
     assert!(timeout(HOUR, all).await.is_err());
-}
-
-/// The input is a stream that makes requests, and the work makes requests too.
-///
-/// The connection has been handed to a future in the input, which is not polled while the fan-out
-/// is full. Make both requests in the work.
-#[tokio::test(start_paused = true)]
-async fn an_input_that_shares_a_limit_with_the_work_deadlocks() {
-    let connections = Semaphore::new(1);
-    let pages = stream::iter(0..3).map(|page| request(&connections, page)).buffered(2);
-    let details = FanOut::from_stream(pages, 1, |page| request(&connections, page));
-    assert!(timeout(HOUR, details.in_order()).await.is_err());
 }
 
 /// A fan-out is wrapped in `shutdown.run`, which drops it when it is time to stop.
