@@ -1,22 +1,23 @@
 //! A pipeline stage built on channels.
 //!
-//! A feeder thread owns the input. For each item it creates a one-shot channel for the result,
-//! which has a capacity of one so that sending never blocks. The sending half goes to a worker
-//! along with the item, and the receiving half goes to the consumer through a *channel of
-//! channels*. Workers finish in any order, but the consumer reads the receivers one after another,
-//! so it sees the results in input order.
+//! A feeder thread owns the input, numbers the items and sends them to the workers. The workers
+//! send their results into one shared channel, in whatever order they finish. The consumer keeps
+//! each result until it has returned all earlier ones, which restores the input order.
 //!
-//! The channel of channels is bounded, and the feeder sends into it before it reads an item. That
-//! limits how far the stage can run ahead of the consumer (backpressure).
+//! Bounding those two channels would not bound the results that wait behind a slow item. So the
+//! feeder sends a *token* into a third channel before it reads an item, and the consumer takes one
+//! out for each result that it returns. The capacity of that channel limits how far the stage can
+//! run ahead of the consumer (backpressure).
 
 use std::any::Any;
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::thread::{self, JoinHandle};
 
-use flume::{Receiver, Sender, bounded};
+use crossbeam_channel::{Receiver, Sender, bounded};
 
 /// An iterator over the results of a stage, in the order of its input.
 ///
@@ -25,9 +26,12 @@ use flume::{Receiver, Sender, bounded};
 #[derive(Debug)]
 #[must_use = "the stage stops as soon as it is dropped"]
 pub struct Stage<T, E> {
-    /// One receiver per item, in input order. `None` once the stage is closed.
-    pending: Option<Receiver<Receiver<Outcome<T, E>>>>,
-    cutoff: Arc<Cutoff>,
+    /// Holds one token per item in the stage. `None` once the stage is closed.
+    tokens: Option<Receiver<()>>,
+    output: Arc<Output<T, E>>,
+    /// The outcomes that have arrived before their turn, by index.
+    early: BTreeMap<u64, Outcome<T, E>>,
+    next_index: u64,
     threads: Vec<JoinHandle<()>>,
 }
 
@@ -69,7 +73,8 @@ impl Default for Limits {
 ///
 /// # Panics
 ///
-/// If `workers` or `capacity` is 0, or the operating system refuses to start a thread.
+/// If `workers` or `capacity` is 0, or the operating system refuses to start a thread. The channels
+/// are allocated up front, so a huge `capacity` panics too, or runs out of memory.
 ///
 /// # Examples
 ///
@@ -98,27 +103,26 @@ where
     assert!(capacity > 0, "a stage needs a capacity of at least one result");
 
     let limit = workers.saturating_add(capacity);
-    // The consumer holds one more receiver, outside the channel, while it waits for that result.
-    let (pending_sender, pending) = bounded(limit - 1);
+    let (token_sender, tokens) = bounded(limit);
     let (job_sender, jobs) = bounded(limit);
-    let cutoff = Arc::new(Cutoff::new());
+    let output = Arc::new(Output::new(limit));
     let work = Arc::new(work);
 
     let mut threads = Vec::new();
     for _ in 0..workers {
         let jobs = jobs.clone();
         let work = Arc::clone(&work);
-        let cutoff = Arc::clone(&cutoff);
-        let worker = thread::spawn(move || run_worker(&jobs, &*work, &cutoff));
+        let output = Arc::clone(&output);
+        let worker = thread::spawn(move || run_worker(&jobs, &*work, &output));
         threads.push(worker);
     }
 
     let input = input.into_iter();
-    let feeder_cutoff = Arc::clone(&cutoff);
-    let feeder = thread::spawn(move || feed(input, &job_sender, &pending_sender, &feeder_cutoff));
+    let feeder_output = Arc::clone(&output);
+    let feeder = thread::spawn(move || feed(input, &token_sender, &job_sender, &feeder_output));
     threads.push(feeder);
 
-    Stage { pending: Some(pending), cutoff, threads }
+    Stage { tokens: Some(tokens), output, early: BTreeMap::new(), next_index: 0, threads }
 }
 
 /// Starts a [`stage`] whose input and work cannot fail, so its items are not wrapped in `Result`.
@@ -148,9 +152,7 @@ impl<T, E> Iterator for Stage<T, E> {
     type Item = Result<T, E>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        let pending = self.pending.as_ref()?;
-        let result = pending.recv().expect("the feeder runs until the last outcome");
-        let outcome = result.recv().expect("every item before the cutoff gets an outcome");
+        let outcome = self.next_outcome()?;
         if !matches!(outcome, Outcome::Value(_)) {
             self.close();
         }
@@ -171,18 +173,30 @@ impl<T, E> Iterator for Stage<T, E> {
 }
 
 impl<T, E> Stage<T, E> {
+    /// Waits for the next outcome in input order. Returns `None` if the stage is closed.
+    fn next_outcome(&mut self) -> Option<Outcome<T, E>> {
+        let tokens = self.tokens.as_ref()?;
+        while !self.early.contains_key(&self.next_index) {
+            let report = self.output.receiver.recv().expect("the output holds a sender");
+            self.early.insert(report.index, report.outcome);
+        }
+
+        let outcome = self.early.remove(&self.next_index);
+        self.next_index += 1;
+        tokens.recv().expect("every outcome has a token");
+        outcome
+    }
+
     /// Stops the stage and drops all unread results.
     ///
     /// They must be dropped right away, because the input may be blocked until one of them releases
-    /// a permit or a buffer. A result that is sent later finds no receiver, and is dropped too.
-    ///
-    /// A flume channel keeps its message until both halves are gone. That is soon enough, because
-    /// each sender is dropped right after it has sent its result.
+    /// a permit or a buffer. For the same reason, `Output::send` drops any that arrives later.
     fn close(&mut self) {
-        self.cutoff.lower_to(0);
-        if let Some(pending) = self.pending.take() {
-            pending.try_iter().for_each(drop);
-        }
+        self.output.cutoff.lower_to(0);
+        // This wakes the feeder if it is waiting for capacity.
+        self.tokens = None;
+        self.early.clear();
+        self.output.discard_unread();
     }
 }
 
@@ -201,49 +215,52 @@ enum Outcome<T, E> {
     End,
 }
 
-struct Job<A, B, E> {
+struct Job<A> {
     index: u64,
     item: A,
-    result: Sender<Outcome<B, E>>,
+}
+
+struct Report<T, E> {
+    index: u64,
+    outcome: Outcome<T, E>,
 }
 
 /// Turns the input into jobs. Returning drops the job sender, which makes the workers exit.
 fn feed<A, B, E>(
     mut input: impl Iterator<Item = Result<A, E>>,
-    jobs: &Sender<Job<A, B, E>>,
-    pending: &Sender<Receiver<Outcome<B, E>>>,
-    cutoff: &Cutoff,
+    tokens: &Sender<()>,
+    jobs: &Sender<Job<A>>,
+    output: &Output<B, E>,
 ) {
     for index in 0.. {
-        let (result, receiver) = bounded(1);
-        let queued = pending.send(receiver);
-        // Checked after sending, so that a receiver which `close` has missed never gets a result.
-        if queued.is_err() || cutoff.excludes(index) {
+        // This blocks while the stage is full, so the cutoff is checked afterwards.
+        let reserved = tokens.send(());
+        if reserved.is_err() || output.cutoff.excludes(index) {
             return;
         }
 
         let last = match catch_unwind(AssertUnwindSafe(|| input.next())) {
             Ok(Some(Ok(item))) => {
-                jobs.send(Job { index, item, result }).expect("workers outlive the feeder");
+                jobs.send(Job { index, item }).expect("workers outlive the feeder");
                 continue;
             }
             Ok(Some(Err(error))) => Outcome::Error(error),
             Ok(None) => Outcome::End,
             Err(payload) => Outcome::Panic(payload),
         };
-        let _ = result.send(last);
+        output.send(index, last);
         return;
     }
 }
 
 fn run_worker<A, B, E>(
-    jobs: &Receiver<Job<A, B, E>>,
+    jobs: &Receiver<Job<A>>,
     work: impl Fn(A) -> Result<B, E>,
-    cutoff: &Cutoff,
+    output: &Output<B, E>,
 ) {
-    for Job { index, item, result } in jobs {
+    for Job { index, item } in jobs {
         // Unwanted jobs are still received, so that their items are dropped.
-        if cutoff.excludes(index) {
+        if output.cutoff.excludes(index) {
             continue;
         }
 
@@ -253,10 +270,42 @@ fn run_worker<A, B, E>(
             Err(payload) => Outcome::Panic(payload),
         };
         if !matches!(outcome, Outcome::Value(_)) {
-            cutoff.lower_to(index + 1);
+            output.cutoff.lower_to(index + 1);
         }
-        // Sending fails if the stage was closed, in which case the result is not needed.
-        let _ = result.send(outcome);
+        output.send(index, outcome);
+    }
+}
+
+/// The channel that takes outcomes to the consumer.
+///
+/// All threads share both ends. A crossbeam channel keeps its messages until its last sender is
+/// gone, so dropping the receiver would not drop them, and a late sender has to do that itself.
+#[derive(Debug)]
+struct Output<T, E> {
+    sender: Sender<Report<T, E>>,
+    receiver: Receiver<Report<T, E>>,
+    cutoff: Cutoff,
+}
+
+impl<T, E> Output<T, E> {
+    fn new(capacity: usize) -> Self {
+        let (sender, receiver) = bounded(capacity);
+        Self { sender, receiver, cutoff: Cutoff::new() }
+    }
+
+    /// Never blocks, because the channel has space for one outcome per token.
+    fn send(&self, index: u64, outcome: Outcome<T, E>) {
+        self.sender.send(Report { index, outcome }).expect("the output holds a receiver");
+
+        // Checked after sending, so that either this thread or `close` finds the outcome.
+        let is_closed = self.cutoff.excludes(0);
+        if is_closed {
+            self.discard_unread();
+        }
+    }
+
+    fn discard_unread(&self) {
+        self.receiver.try_iter().for_each(drop);
     }
 }
 

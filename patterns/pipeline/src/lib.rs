@@ -15,7 +15,7 @@
 //! ```
 //!
 //! There are two variants. [`lock`] is the default, and keeps the results in a queue behind a
-//! mutex. [`channel`] gives each result a channel of its own.
+//! mutex. [`channel`] sends numbered results through one channel.
 //!
 //! The recipe's page, `patterns/pipeline/README.md`, explains how they work and lists their
 //! guarantees and the common mistakes.
