@@ -9,7 +9,7 @@ use std::error::Error;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{Context, Poll};
 use std::thread::{self, ThreadId};
 use std::{fmt, io};
 
@@ -37,13 +37,18 @@ use crossbeam_channel::{Receiver, Sender, bounded};
 pub struct Pool {
     /// Declared before `workers`, so that the last clone closes the channel before it joins them.
     jobs: Sender<Job>,
-    busy: Arc<AtomicUsize>,
     workers: Arc<Workers>,
 }
 
 /// The result of a submitted job. Call [`join`](Self::join) on it, or `.await` it in async code.
 ///
-/// Dropping the handle does not cancel the job.
+/// Dropping the handle does not cancel the job. Awaiting it works on any runtime, and panics in the
+/// same cases as `join`.
+///
+/// # Cancel safety
+///
+/// Awaiting `&mut handle`, as in `select!`, is cancel safe: you can still await or join the handle
+/// afterwards. Dropping the handle itself discards the result.
 ///
 /// # Examples
 ///
@@ -58,6 +63,8 @@ pub struct Pool {
 /// ```
 pub struct JoinHandle<T> {
     result: flume::Receiver<thread::Result<T>>,
+    /// Created by the first poll. It is kept, because dropping it would unregister the waker.
+    receiving: Option<Receiving<T>>,
     worker_ids: WorkerIds,
 }
 
@@ -122,18 +129,16 @@ impl Pool {
 
         // An early return drops the sender, which stops the workers started so far.
         let (sender, receiver) = bounded(capacity);
-        let busy = Arc::new(AtomicUsize::new(0));
         let mut threads = Vec::new();
         for index in 0..workers {
             let jobs = receiver.clone();
-            let busy = Arc::clone(&busy);
             let builder = thread::Builder::new().name(format!("{name}-{index}"));
-            let worker = builder.spawn(move || run_worker(&jobs, &busy))?;
+            let worker = builder.spawn(move || run_worker(&jobs))?;
             threads.push(worker);
         }
 
         let ids = WorkerIds::of(&threads);
-        Ok(Self { jobs: sender, busy, workers: Arc::new(Workers { threads, ids }) })
+        Ok(Self { jobs: sender, workers: Arc::new(Workers { threads, ids }) })
     }
 
     /// Queues a job whose result is not needed, blocking while the queue is full.
@@ -184,11 +189,6 @@ impl Pool {
         self.jobs.len()
     }
 
-    /// Returns the number of workers that are running a job or delivering its result.
-    pub fn busy(&self) -> usize {
-        self.busy.load(Ordering::Relaxed)
-    }
-
     fn enqueue(&self, job: Job) {
         assert!(!self.workers.ids.contains_current(), "use `try_submit` in a job of the same pool");
         self.jobs.send(job).expect("workers outlive the sender");
@@ -207,7 +207,8 @@ impl Pool {
             // Sending fails if the handle was dropped, in which case the result is not needed.
             let _ = sender.send(result);
         });
-        (job, JoinHandle { result: receiver, worker_ids: self.workers.ids.clone() })
+        let worker_ids = self.workers.ids.clone();
+        (job, JoinHandle { result: receiver, receiving: None, worker_ids })
     }
 }
 
@@ -221,29 +222,31 @@ impl<T> JoinHandle<T> {
     /// # Panics
     ///
     /// If called from a job of the same pool, because all workers could end up waiting for jobs
-    /// that are still queued. For nested parallelism, use rayon.
+    /// that are still queued. For nested parallelism, use rayon. It also panics if awaiting the
+    /// handle has already returned the result.
     pub fn join(self) -> thread::Result<T> {
-        self.into_receiver().recv().expect("every queued job runs")
+        self.assert_not_in_own_pool();
+        // After an earlier poll, the channel would wake that task instead of this thread.
+        drop(self.receiving);
+        self.result.recv().expect("the result has already been returned")
     }
 
-    fn into_receiver(self) -> flume::Receiver<thread::Result<T>> {
+    fn assert_not_in_own_pool(&self) {
         assert!(!self.worker_ids.contains_current(), "a job must not wait for its own pool");
-        self.result
     }
 }
 
-impl<T: Send + 'static> IntoFuture for JoinHandle<T> {
+impl<T: Send + 'static> Future for JoinHandle<T> {
     type Output = thread::Result<T>;
-    type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
 
-    /// Waits like [`join`](Self::join), but without blocking the thread. It works on any runtime.
-    ///
-    /// # Cancel safety
-    ///
-    /// Dropping the future discards the result. The job still runs.
-    fn into_future(self) -> Self::IntoFuture {
-        let receiver = self.into_receiver();
-        Box::pin(async move { receiver.recv_async().await.expect("every queued job runs") })
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        self.assert_not_in_own_pool();
+        let handle = self.get_mut();
+        let receiving = handle.receiving.get_or_insert_with(|| {
+            let result = handle.result.clone();
+            Box::pin(async move { result.recv_async().await.expect("every queued job runs") })
+        });
+        receiving.as_mut().poll(context)
     }
 }
 
@@ -253,14 +256,14 @@ impl<T> fmt::Debug for JoinHandle<T> {
     }
 }
 
+type Receiving<T> = Pin<Box<dyn Future<Output = thread::Result<T>> + Send + Sync>>;
+
 type Job = Box<dyn FnOnce() + Send>;
 
-fn run_worker(jobs: &Receiver<Job>, busy: &AtomicUsize) {
+fn run_worker(jobs: &Receiver<Job>) {
     for job in jobs {
-        busy.fetch_add(1, Ordering::Relaxed);
         // A job from `execute` can panic, and so can dropping the unwanted result of any other.
         let _ = catch_unwind(AssertUnwindSafe(job));
-        busy.fetch_sub(1, Ordering::Relaxed);
     }
 }
 

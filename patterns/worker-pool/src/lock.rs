@@ -7,11 +7,10 @@
 
 use std::collections::VecDeque;
 use std::error::Error;
-use std::future::poll_fn;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll, Waker, ready};
 use std::thread::{self, ThreadId};
 use std::{fmt, io};
 
@@ -44,7 +43,13 @@ pub struct Pool {
 
 /// The result of a submitted job. Call [`join`](Self::join) on it, or `.await` it in async code.
 ///
-/// Dropping the handle does not cancel the job.
+/// Dropping the handle does not cancel the job. Awaiting it works on any runtime, and panics in the
+/// same cases as `join`.
+///
+/// # Cancel safety
+///
+/// Awaiting `&mut handle`, as in `select!`, is cancel safe: you can still await or join the handle
+/// afterwards. Dropping the handle itself discards the result.
 ///
 /// # Examples
 ///
@@ -58,7 +63,8 @@ pub struct Pool {
 /// assert!(failure.join().is_err());
 /// ```
 pub struct JoinHandle<T> {
-    slot: Arc<Slot<T>>,
+    /// `None` once the result has been returned.
+    slot: Option<Arc<Slot<T>>>,
     worker_ids: WorkerIds,
 }
 
@@ -187,11 +193,6 @@ impl Pool {
         self.queue.state.lock().jobs.len()
     }
 
-    /// Returns the number of workers that are running a job or delivering its result.
-    pub fn busy(&self) -> usize {
-        self.queue.state.lock().busy
-    }
-
     fn enqueue(&self, job: Job) {
         assert!(!self.workers.ids.contains_current(), "use `try_submit` in a job of the same pool");
 
@@ -217,7 +218,8 @@ impl Pool {
         T: Send + 'static,
     {
         let slot = Arc::new(Slot::new());
-        let handle = JoinHandle { slot: Arc::clone(&slot), worker_ids: self.workers.ids.clone() };
+        let handle =
+            JoinHandle { slot: Some(Arc::clone(&slot)), worker_ids: self.workers.ids.clone() };
         let job = Box::new(move || {
             let result = catch_unwind(AssertUnwindSafe(job));
             slot.fill(result);
@@ -242,29 +244,25 @@ impl<T> JoinHandle<T> {
     /// # Panics
     ///
     /// If called from a job of the same pool, because all workers could end up waiting for jobs
-    /// that are still queued. For nested parallelism, use rayon.
+    /// that are still queued. For nested parallelism, use rayon. It also panics if awaiting the
+    /// handle has already returned the result.
     pub fn join(self) -> thread::Result<T> {
-        self.assert_not_in_own_pool();
-        self.slot.wait()
+        self.slot_to_wait_for().wait()
     }
 
-    fn assert_not_in_own_pool(&self) {
+    fn slot_to_wait_for(&self) -> &Slot<T> {
         assert!(!self.worker_ids.contains_current(), "a job must not wait for its own pool");
+        self.slot.as_ref().expect("the result has already been returned")
     }
 }
 
-impl<T: Send + 'static> IntoFuture for JoinHandle<T> {
+impl<T> Future for JoinHandle<T> {
     type Output = thread::Result<T>;
-    type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
 
-    /// Waits like [`join`](Self::join), but without blocking the thread. It works on any runtime.
-    ///
-    /// # Cancel safety
-    ///
-    /// Dropping the future discards the result. The job still runs.
-    fn into_future(self) -> Self::IntoFuture {
-        self.assert_not_in_own_pool();
-        Box::pin(poll_fn(move |context| self.slot.poll(context)))
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        let result = ready!(self.slot_to_wait_for().poll(context));
+        self.slot = None;
+        Poll::Ready(result)
     }
 }
 
@@ -278,7 +276,6 @@ fn run_worker(queue: &Queue) {
     while let Some(job) = queue.start_job() {
         // A job from `execute` can panic, and so can dropping the unwanted result of any other.
         let _ = catch_unwind(AssertUnwindSafe(job));
-        queue.state.lock().busy -= 1;
     }
 }
 
@@ -294,21 +291,18 @@ struct Queue {
 #[derive(Default)]
 struct State {
     jobs: VecDeque<Job>,
-    busy: usize,
     /// Set when the last clone of the pool is dropped.
     closed: bool,
 }
 
 impl Queue {
-    /// Waits for the next job and counts the worker as busy. Returns `None` once the queue is both
-    /// closed and empty.
+    /// Waits for the next job. Returns `None` once the queue is both closed and empty.
     fn start_job(&self) -> Option<Job> {
         let mut state = self.state.lock();
         while state.jobs.is_empty() && !state.closed {
             self.not_empty.wait(&mut state);
         }
         let job = state.jobs.pop_front()?;
-        state.busy += 1;
         drop(state);
 
         self.not_full.notify_one();

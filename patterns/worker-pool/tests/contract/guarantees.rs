@@ -249,7 +249,7 @@ fn a_job_that_waits_for_its_own_pool_panics() {
         assert!(joins.join().is_err());
 
         let earlier = pool.submit(|| ());
-        let awaits = pool.submit(move || tokio_test::block_on(earlier.into_future()));
+        let awaits = pool.submit(move || tokio_test::block_on(earlier));
         assert!(awaits.join().is_err());
     });
 }
@@ -269,7 +269,7 @@ fn an_awaited_handle_wakes_the_task_that_polled_it_last() {
     with_timeout(|| {
         let pool = Pool::new(Limits { workers: 1, capacity: 1 }).unwrap();
         let occupied = occupy_worker(&pool);
-        let mut future = pool.submit(|| 7).into_future();
+        let mut future = pool.submit(|| 7);
 
         // Each `spawn` polls with a waker of its own, as if the future had moved to another task.
         assert_pending!(spawn(&mut future).poll());
@@ -284,24 +284,76 @@ fn an_awaited_handle_wakes_the_task_that_polled_it_last() {
 }
 
 #[test]
-fn queued_and_busy_report_the_load() {
+fn a_handle_that_loses_in_select_can_still_be_awaited_or_joined() {
+    with_timeout(|| {
+        let pool = Pool::new(Limits { workers: 1, capacity: 2 }).unwrap();
+        let occupied = occupy_worker(&pool);
+        let mut joined = pool.submit(|| 1);
+        let mut awaited = pool.submit(|| 2);
+        tokio_test::block_on(async {
+            tokio::select! {
+                biased;
+                _ = &mut joined => panic!("the job is still queued"),
+                _ = &mut awaited => panic!("the job is still queued"),
+                () = async {} => {}
+            }
+        });
+
+        // Another thread releases the worker, so that `join` can begin while its job is queued.
+        thread::spawn(move || drop(occupied));
+        assert_eq!(joined.join().unwrap(), 1);
+        assert_eq!(tokio_test::block_on(awaited).unwrap(), 2);
+    });
+}
+
+#[test]
+fn a_result_wakes_only_the_task_that_awaits_it() {
+    with_timeout(|| {
+        for waiters in [1, 100, 10_000] {
+            let pool = Pool::new(Limits { workers: 1, capacity: waiters + 2 }).unwrap();
+            let occupied = occupy_worker(&pool);
+            let mut tasks = vec![spawn(pool.submit(|| ()))];
+            // This job stops the worker after the first result.
+            let (pause, paused) = sync_channel(0);
+            pool.submit(move || [pause.send(()), pause.send(())]);
+            for _ in 1..waiters {
+                tasks.push(spawn(pool.submit(|| ())));
+            }
+            for task in &mut tasks {
+                assert_pending!(task.poll());
+            }
+
+            drop(occupied);
+            paused.recv().unwrap();
+            assert_eq!(tasks.iter().filter(|task| task.is_woken()).count(), 1);
+        }
+    });
+}
+
+#[test]
+fn waiting_for_a_result_again_panics_instead_of_hanging() {
+    with_timeout(|| {
+        let pool = Pool::new(Limits { workers: 1, capacity: 1 }).unwrap();
+        let mut handle = pool.submit(|| ());
+        tokio_test::block_on(&mut handle).unwrap();
+
+        assert!(catch_unwind(AssertUnwindSafe(|| spawn(&mut handle).poll())).is_err());
+        assert!(catch_unwind(AssertUnwindSafe(|| handle.join())).is_err());
+    });
+}
+
+#[test]
+fn queued_counts_the_jobs_that_wait_for_a_worker() {
     with_timeout(|| {
         let pool = Pool::new(Limits { workers: 1, capacity: 8 }).unwrap();
-        assert_eq!(pool.busy(), 0);
-
         let occupied = occupy_worker(&pool);
         pool.submit(|| ());
         let last = pool.submit(|| ());
-        assert_eq!(pool.busy(), 1);
         assert_eq!(pool.queued(), 2);
 
         drop(occupied);
         last.join().unwrap();
         assert_eq!(pool.queued(), 0);
-        // A worker stays busy for a moment after it has delivered the result.
-        while pool.busy() > 0 {
-            thread::yield_now();
-        }
     });
 }
 
@@ -329,13 +381,14 @@ fn zero_capacity_is_rejected() {
 #[test]
 fn clones_share_the_workers_and_outlive_the_original() {
     with_timeout(|| {
-        let pool = Pool::new(Limits::default()).unwrap();
+        let pool = Pool::new(Limits { workers: 1, ..Limits::default() }).unwrap();
         let clone = pool.clone();
         let occupied = occupy_worker(&pool);
+        pool.execute(|| ());
 
         // This would hang if it waited for the workers.
         drop(pool);
-        assert_eq!(clone.busy(), 1);
+        assert_eq!(clone.queued(), 1);
 
         drop(occupied);
         assert_eq!(clone.submit(|| 7).join().unwrap(), 7);

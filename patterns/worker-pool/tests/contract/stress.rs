@@ -60,7 +60,6 @@ fn run_round() {
                     let started = counts.started.load(SeqCst);
                     assert!(accepted <= started + capacity + workers);
                     assert!(pool.queued() <= capacity);
-                    assert!(pool.busy() <= workers);
                 }
             });
         }
@@ -97,9 +96,9 @@ fn submit_one(pool: &Pool, counts: &Arc<Counts>, caller: usize, number: usize) {
     let expected = if panics { None } else { Some(number) };
     match fastrand::u8(0..6) {
         0 => assert_eq!(handle.join().ok(), expected),
-        1 => assert_eq!(block_on(handle.into_future()).ok(), expected),
+        1 => assert_eq!(block_on(handle).ok(), expected),
         2 => {
-            let mut cancelled = spawn(handle.into_future());
+            let mut cancelled = spawn(handle);
             let _ = cancelled.poll();
         }
         _ => drop(handle),

@@ -207,7 +207,7 @@ fn an_awaiting_task_is_woken_by_the_result() {
     let schedules = holds(2, || {
         let pool = Pool::new(Limits { workers: 1, capacity: 1 }).unwrap();
         let handle = pool.submit(|| 7);
-        assert_eq!(block_on(handle.into_future()).unwrap(), 7);
+        assert_eq!(block_on(handle).unwrap(), 7);
     });
     assert!(schedules > 10, "{schedules}");
 }

@@ -29,22 +29,30 @@ mod lock {
 #[path = "mistakes.rs"]
 mod wrong_on_purpose;
 
+use std::pin::Pin;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Wake, Waker};
 
 use lock::variant::{JoinHandle, Limits, Pool};
 
-/// A waker runs the executor's code, which may poll the task at once.
+/// A waker runs the executor's code, which may wait until the task has been polled.
 #[test]
 fn the_lock_variant_unlocks_before_it_wakes_a_task() {
     struct Task {
-        future: Mutex<<JoinHandle<u32> as IntoFuture>::IntoFuture>,
+        future: Mutex<Pin<Box<JoinHandle<u32>>>>,
         output: SyncSender<u32>,
     }
 
     impl Wake for Task {
         fn wake(self: Arc<Self>) {
+            // A worker must not poll a handle of its own pool, so another thread does.
+            std::thread::spawn(move || self.poll()).join().unwrap();
+        }
+    }
+
+    impl Task {
+        fn poll(self: Arc<Self>) {
             let waker = Waker::from(Arc::clone(&self));
             let poll = self.future.lock().unwrap().as_mut().poll(&mut Context::from_waker(&waker));
             if let Poll::Ready(result) = poll {
@@ -58,7 +66,7 @@ fn the_lock_variant_unlocks_before_it_wakes_a_task() {
         let (input, job_input) = sync_channel(1);
         let (output, task_output) = sync_channel(1);
         let handle = pool.submit(move || job_input.recv().unwrap());
-        Arc::new(Task { future: Mutex::new(handle.into_future()), output }).wake();
+        Arc::new(Task { future: Mutex::new(Box::pin(handle)), output }).poll();
 
         input.send(7).unwrap();
         assert_eq!(task_output.recv(), Ok(7));
