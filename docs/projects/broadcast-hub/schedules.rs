@@ -11,3 +11,9 @@ include!(env!("PROJECT_VARIANT"));
 
 #[path = "../../../patterns/broadcast-hub/tests/schedules/guarantees.rs"]
 mod guarantees;
+#[path = "../../../patterns/broadcast-hub/tests/schedules/model.rs"]
+mod model;
+#[path = "../../../patterns/broadcast-hub/tests/schedules/programs.rs"]
+mod programs;
+
+type Model = model::LossyHub<true>;

@@ -13,9 +13,13 @@ include!(env!("PROJECT_VARIANT"));
 mod bucket;
 #[path = "../../../patterns/rate-limiter/tests/schedules/guarantees.rs"]
 mod guarantees;
+#[path = "../../../patterns/rate-limiter/tests/schedules/model.rs"]
+mod model;
+#[path = "../../../patterns/rate-limiter/tests/schedules/programs.rs"]
+mod programs;
 #[path = "../../../patterns/rate-limiter/src/rate.rs"]
 mod rate;
 
-fn pause(limiter: &variant::RateLimiter, duration: std::time::Duration) {
-    limiter.pause(duration);
-}
+use std::convert::identity as finish;
+
+type Model = model::FairBucket<false>;

@@ -11,3 +11,9 @@ include!(env!("PROJECT_VARIANT"));
 
 #[path = "../../../patterns/rw-lock/tests/schedules/guarantees.rs"]
 mod guarantees;
+#[path = "../../../patterns/rw-lock/tests/schedules/model.rs"]
+mod model;
+#[path = "../../../patterns/rw-lock/tests/schedules/programs.rs"]
+mod programs;
+
+type Model = model::FairRwLock<true>;

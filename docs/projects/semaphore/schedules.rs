@@ -11,3 +11,9 @@ include!(env!("PROJECT_VARIANT"));
 
 #[path = "../../../patterns/semaphore/tests/schedules/guarantees.rs"]
 mod guarantees;
+#[path = "../../../patterns/semaphore/tests/schedules/model.rs"]
+mod model;
+#[path = "../../../patterns/semaphore/tests/schedules/programs.rs"]
+mod programs;
+
+type Model = model::FairSemaphore<false>;

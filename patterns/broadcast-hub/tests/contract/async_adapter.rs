@@ -6,7 +6,7 @@
 #![allow(clippy::unused_async, reason = "the signatures must match the channel variant's")]
 
 use super::synchronous;
-pub(crate) use super::synchronous::{Received, Subscriber};
+pub(crate) use super::synchronous::{Received, Subscriber, TryRecvError};
 
 /// A hub whose async methods complete on their first poll.
 #[derive(Clone)]

@@ -8,10 +8,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::task::coop::unconstrained;
 use tokio::time::{sleep, timeout};
-use tokio_test::{assert_pending, assert_ready, task::spawn};
+use tokio_test::task::{Spawn, spawn};
+use tokio_test::{assert_pending, assert_ready};
 
-use super::variant::{Hub, Received, Subscriber};
+use super::variant::{Hub, Received, Subscriber, TryRecvError};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -33,11 +35,15 @@ async fn drain(subscriber: &mut Subscriber<u32>) -> Vec<(u64, u32)> {
 #[tokio::test(start_paused = true)]
 async fn a_message_wakes_every_waiting_subscriber() {
     let hub = Hub::new(1);
-    let mut subscribers = [hub.subscribe().await, hub.subscribe().await];
-    let mut waiters = subscribers.each_mut().map(|subscriber| spawn(subscriber.recv()));
-    for waiter in &mut waiters {
+    let mut waiters = Vec::new();
+    for _ in 0..1_000 {
+        let mut subscriber = hub.subscribe().await;
+        let mut waiter = spawn(unconstrained(async move { subscriber.recv().await }));
         assert_pending!(waiter.poll());
+        waiters.push(waiter);
     }
+    settle().await;
+    assert!(!waiters.iter().any(Spawn::is_woken), "a subscriber was woken without a message");
 
     hub.publish(1).await;
     settle().await;
@@ -77,78 +83,6 @@ async fn a_slow_subscriber_delays_no_other_and_learns_how_many_it_missed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_slow_subscriber_counts_only_the_messages_that_it_missed_itself() {
-    let hub = Hub::new(2);
-    let mut early = hub.subscribe().await;
-    hub.publish(1).await;
-    let mut late = hub.subscribe().await;
-    for number in 2..=4 {
-        hub.publish(number).await;
-    }
-    settle().await;
-    assert_eq!(timeout(SECOND, late.recv()).await, Ok(Some(Received { missed: 1, message: 3 })));
-    assert_eq!(late.len(), 1);
-    assert_eq!(early.len(), 2);
-
-    for number in 5..=6 {
-        hub.publish(number).await;
-    }
-    settle().await;
-    assert_eq!(drain(&mut late).await, [(1, 5), (0, 6)]);
-    assert_eq!(drain(&mut early).await, [(4, 5), (0, 6)]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_subscriber_that_leaves_takes_no_messages_from_another() {
-    let hub = Hub::new(4);
-    let leaving = hub.subscribe().await;
-    let mut staying = hub.subscribe().await;
-    hub.publish(1).await;
-    hub.publish(2).await;
-    settle().await;
-
-    drop(leaving);
-    hub.publish(3).await;
-    assert_eq!(drain(&mut staying).await, [(0, 1), (0, 2), (0, 3)]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn the_other_waiters_are_woken_whichever_of_them_leaves() {
-    for leaving in 0..4 {
-        let hub = Hub::new(1);
-        let mut waiters = Vec::new();
-        for _ in 0..4 {
-            let mut subscriber = hub.subscribe().await;
-            let mut waiter = spawn(async move { subscriber.recv().await });
-            assert_pending!(waiter.poll());
-            waiters.push(waiter);
-        }
-        settle().await;
-
-        drop(waiters.remove(leaving));
-        hub.publish(1).await;
-        settle().await;
-        for waiter in &mut waiters {
-            assert!(waiter.is_woken());
-            assert_eq!(assert_ready!(waiter.poll()), Some(Received { missed: 0, message: 1 }));
-        }
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_subscriber_that_arrives_after_the_last_one_left_misses_nothing() {
-    let hub = Hub::new(2);
-    let leaving = hub.subscribe().await;
-    hub.publish(1).await;
-    drop(leaving);
-    hub.publish(2).await;
-
-    let mut newcomer = hub.subscribe().await;
-    hub.publish(3).await;
-    assert_eq!(drain(&mut newcomer).await, [(0, 3)]);
-}
-
-#[tokio::test(start_paused = true)]
 async fn no_more_messages_are_kept_than_the_capacity() {
     let hub = Hub::new(3);
     let message = Arc::new(());
@@ -178,22 +112,6 @@ async fn no_messages_are_kept_without_subscribers() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn subscriber_count_follows_subscribing_and_dropping() {
-    let hub = Hub::<u32>::new(1);
-    assert_eq!(hub.subscriber_count(), 0);
-
-    let first = hub.subscribe().await;
-    let _second = hub.subscribe().await;
-    assert_eq!(hub.subscriber_count(), 2);
-
-    drop(first);
-    assert_eq!(hub.subscriber_count(), 1);
-
-    hub.close().await;
-    assert_eq!(hub.subscriber_count(), 1);
-}
-
-#[tokio::test(start_paused = true)]
 async fn close_delivers_what_is_left_and_rejects_the_rest() {
     let hub = Hub::new(2);
     let mut subscriber = hub.subscribe().await;
@@ -205,23 +123,6 @@ async fn close_delivers_what_is_left_and_rejects_the_rest() {
     assert_eq!(drain(&mut subscriber).await, [(0, 1)]);
     assert_eq!(timeout(SECOND, subscriber.recv()).await, Ok(None));
     assert_eq!(timeout(SECOND, late.recv()).await, Ok(None));
-}
-
-#[tokio::test(start_paused = true)]
-async fn close_wakes_every_waiting_subscriber() {
-    let hub = Hub::<u32>::new(1);
-    let mut subscribers = [hub.subscribe().await, hub.subscribe().await, hub.subscribe().await];
-    let mut waiters = subscribers.each_mut().map(|subscriber| spawn(subscriber.recv()));
-    for waiter in &mut waiters {
-        assert_pending!(waiter.poll());
-    }
-
-    hub.close().await;
-    settle().await;
-    for waiter in &mut waiters {
-        assert!(waiter.is_woken());
-        assert_eq!(assert_ready!(waiter.poll()), None);
-    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -268,6 +169,39 @@ async fn a_subscriber_with_a_backlog_lets_other_tasks_run() {
 
     let mut receive_all = spawn(async { while subscriber.recv().await.is_some() {} });
     assert_pending!(receive_all.poll(), "the loop ran to its end without yielding");
+}
+
+#[tokio::test(start_paused = true)]
+async fn try_recv_takes_a_whole_backlog_and_then_reports_the_end() {
+    let hub = Hub::new(1_000);
+    let mut subscriber = hub.subscribe().await;
+    assert_eq!(subscriber.try_recv(), Err(TryRecvError::Empty));
+    for number in 0..1_000 {
+        hub.publish(number).await;
+    }
+    hub.close().await;
+    settle().await;
+
+    for message in 0..1_000 {
+        assert_eq!(subscriber.try_recv(), Ok(Received { missed: 0, message }));
+    }
+    assert_eq!(subscriber.try_recv(), Err(TryRecvError::Disconnected));
+}
+
+#[tokio::test(start_paused = true)]
+async fn dropped_subscribers_do_not_accumulate_while_nothing_is_published() {
+    let hub = Hub::new(1);
+    let message = Arc::new(());
+    let subscriber = hub.subscribe().await;
+    hub.publish(Arc::clone(&message)).await;
+    settle().await;
+
+    drop(subscriber);
+    for _ in 0..10 {
+        hub.subscribe().await;
+    }
+    settle().await;
+    assert_eq!(Arc::strong_count(&message), 1);
 }
 
 #[tokio::test]

@@ -7,12 +7,10 @@
 //! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`. It
 //! also replaces `std` and `tokio` with the checker's versions.
 
-use std::pin::pin;
 use std::sync::Arc;
-use std::task::{Context, Waker};
 use std::thread;
 
-use interleave::{block_on, holds, until_others_wait};
+use interleave::{block_on, calm, holds, steps, until_others_wait};
 
 use super::variant::{Hub, Received, Subscriber};
 
@@ -46,22 +44,6 @@ fn all_subscribers_see_two_publishers_in_the_same_order() {
         assert_eq!(block_on(first.recv()), block_on(second.recv()), "the orders differ");
     });
     assert!(schedules > 1);
-}
-
-/// The hub stays open, because closing it would make up for a lost wakeup.
-#[test]
-fn a_subscriber_whose_message_is_evicted_is_woken_for_the_next() {
-    let schedules = holds(PREEMPTIONS, || {
-        let hub = Hub::new(1);
-        let mut subscriber = block_on(hub.subscribe());
-        let reader =
-            thread::spawn(move || while block_on(subscriber.recv()).unwrap().message < 2 {});
-
-        block_on(hub.publish(1));
-        block_on(hub.publish(2));
-        reader.join().unwrap();
-    });
-    assert!(schedules > 10);
 }
 
 #[test]
@@ -99,46 +81,6 @@ fn a_subscriber_that_races_with_close_still_ends() {
         // It gets the message only if it subscribed before the message was published.
         assert!(matches!(received[..], [] | [(0, 1)]), "{received:?}");
         publisher.join().unwrap();
-    });
-    assert!(schedules > 10);
-}
-
-/// In the channel variant, the subscription can be the second command in the queue after `Close`.
-#[test]
-fn a_subscriber_that_races_with_close_and_a_late_message_still_ends() {
-    let schedules = holds(1, || {
-        let hub = Hub::new(1);
-        let shared = hub.clone();
-        thread::spawn(move || {
-            block_on(shared.close());
-            block_on(shared.publish(1));
-        });
-
-        assert_eq!(receive_all(block_on(hub.subscribe())), []);
-    });
-    assert!(schedules > 3);
-}
-
-#[test]
-fn a_subscriber_that_leaves_while_waiting_does_not_affect_another() {
-    let schedules = holds(PREEMPTIONS, || {
-        let hub = Hub::new(1);
-        let mut leaving = block_on(hub.subscribe());
-        let mut staying = block_on(hub.subscribe());
-        let leaver = thread::spawn(move || {
-            let mut waiter = pin!(leaving.recv());
-            let mut context = Context::from_waker(Waker::noop());
-            // The first poll may only yield, before the subscriber has started to wait.
-            let first_poll = waiter.as_mut().poll(&mut context);
-            if first_poll.is_pending() {
-                let _ = waiter.poll(&mut context);
-            }
-        });
-
-        block_on(hub.publish(1));
-        assert_eq!(block_on(staying.recv()), Some(Received { missed: 0, message: 1 }));
-        leaver.join().unwrap();
-        assert_eq!(hub.subscriber_count(), 1);
     });
     assert!(schedules > 10);
 }
@@ -200,12 +142,25 @@ fn a_message_that_races_with_the_last_subscriber_leaving_is_not_kept() {
         publish();
         leaver.join().unwrap();
 
-        // The channel variant frees messages when it handles its next command.
+        // The channel variant frees messages when it handles the next `publish`.
         publish();
         until_others_wait();
         assert_eq!(Arc::strong_count(&message), 1);
     });
     assert!(schedules > 1);
+}
+
+#[test]
+fn subscribing_takes_a_few_steps_however_many_subscribers_there_are() {
+    for count in [10, 100, 1_000] {
+        let scenario = move || {
+            let hub = Hub::<u32>::new(1);
+            let _subscribers: Vec<_> = (0..count).map(|_| block_on(hub.subscribe())).collect();
+            until_others_wait();
+            assert!(steps() <= 8 * count, "{} steps for {count} subscribers", steps());
+        };
+        holds(0, move || calm(scenario));
+    }
 }
 
 /// Receives until the hub is closed, and returns `(missed, message)` for each message.

@@ -15,19 +15,26 @@ extern crate interleave_tokio as tokio;
 #[path = "."]
 mod channel {
     mod guarantees;
+    mod programs;
     #[path = "../../src/channel.rs"]
     pub mod variant;
+
+    type Model = crate::model::LossyHub<true>;
 }
 
 #[path = "."]
 mod lock {
     mod guarantees;
+    mod programs;
     #[path = "../../src/lock.rs"]
     pub mod synchronous;
     #[path = "../contract/async_adapter.rs"]
     mod variant;
+
+    type Model = crate::model::LossyHub<false>;
 }
 
+mod model;
 #[path = "mistakes.rs"]
 mod wrong_on_purpose;
 

@@ -7,11 +7,11 @@
 //! async wrappers for the methods that are async in only one variant.
 
 use cancel_anywhere::{cancel_anywhere, holds};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep_until};
 
-use super::guarantees::{SECOND, acquire, cancel, spawn_waiter};
+use super::guarantees::SECOND;
 use super::variant::{Rate, RateLimiter};
-use super::{REPLY_CARRIES_TOKENS, available_tokens, try_acquire};
+use super::{REPLY_CARRIES_TOKENS, available_tokens};
 
 #[test]
 fn a_cancelled_acquire_takes_no_token_and_delays_no_other_caller() {
@@ -21,73 +21,6 @@ fn a_cancelled_acquire_takes_no_token_and_delays_no_other_caller() {
 #[test]
 fn a_cancelled_acquire_many_takes_no_tokens_and_delays_no_other_caller() {
     holds(async || cancel_a_waiter(3, async |limiter| limiter.acquire_many(3).await).await);
-}
-
-#[tokio::test(start_paused = true)]
-async fn the_waiters_keep_their_order_whichever_of_them_is_cancelled() {
-    for cancelled in 0..4 {
-        let limiter = RateLimiter::new(Rate::per_second(1));
-        acquire(&limiter, 1).await;
-        let start = Instant::now();
-        let mut waiters = Vec::new();
-        for _ in 0..4 {
-            waiters.push(spawn_waiter(&limiter, 1).await);
-        }
-
-        cancel(waiters.remove(cancelled)).await;
-        // A variant may notice the cancellation only now.
-        assert!(try_acquire(&limiter, 1).await.is_err());
-
-        for (place, waiter) in (1..).zip(waiters) {
-            assert_eq!(waiter.await.unwrap() - start, SECOND * place, "when waiter {place} passed");
-        }
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_cancellation_lets_no_small_waiter_overtake_a_large_one() {
-    let limiter = RateLimiter::new(Rate::per_second(1).with_burst(5));
-    acquire(&limiter, 5).await;
-    let start = Instant::now();
-    let cancelled = spawn_waiter(&limiter, 5).await;
-    let large = spawn_waiter(&limiter, 5).await;
-    let small = spawn_waiter(&limiter, 1).await;
-
-    sleep(SECOND * 2).await;
-    cancel(cancelled).await;
-
-    assert_eq!(large.await.unwrap() - start, SECOND * 5, "the large waiter was overtaken");
-    assert_eq!(small.await.unwrap() - start, SECOND * 6);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_cancellation_can_serve_several_waiters() {
-    let limiter = RateLimiter::new(Rate::per_second(1).with_burst(5));
-    acquire(&limiter, 5).await;
-    let start = Instant::now();
-    let cancelled = spawn_waiter(&limiter, 5).await;
-    let first = spawn_waiter(&limiter, 1).await;
-    let second = spawn_waiter(&limiter, 1).await;
-
-    sleep(SECOND * 2).await;
-    cancel(cancelled).await;
-
-    assert_eq!(first.await.unwrap() - start, SECOND * 2);
-    assert_eq!(second.await.unwrap() - start, SECOND * 2);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_waiter_that_was_cancelled_behind_another_takes_no_tokens_when_its_turn_comes() {
-    let limiter = RateLimiter::new(Rate::per_second(1).with_burst(5));
-    acquire(&limiter, 5).await;
-    let first = spawn_waiter(&limiter, 5).await;
-    let second = spawn_waiter(&limiter, 1).await;
-
-    sleep(SECOND * 2).await;
-    cancel(second).await;
-    cancel(first).await;
-
-    assert_eq!(available_tokens(&limiter).await, 2);
 }
 
 /// Cancels a call that waits for `count` tokens, while another caller waits behind it.

@@ -6,6 +6,7 @@
 //! `main.rs` compiles this file once per variant. It provides that variant as `super::variant`, and
 //! async wrappers for the methods that are async in only one variant.
 
+use std::future::poll_fn;
 use std::panic::catch_unwind;
 use std::time::Duration;
 
@@ -40,7 +41,7 @@ pub(super) async fn spawn_waiter(limiter: &RateLimiter, count: u32) -> JoinHandl
 }
 
 /// Cancels a waiter, and waits until its call has been dropped.
-pub(super) async fn cancel(waiter: JoinHandle<Instant>) {
+async fn cancel(waiter: JoinHandle<Instant>) {
     waiter.abort();
     waiter.await.expect_err("the waiter was served too early");
 }
@@ -182,45 +183,27 @@ async fn small_requests_do_not_overtake_a_large_one() {
     assert_eq!(small.await.unwrap(), start + SECOND * 6);
 }
 
+/// A caller is polled when it arrives, when its turn comes, and when its token is due.
 #[tokio::test(start_paused = true)]
-async fn a_rejected_call_does_not_change_the_order_of_the_waiters() {
-    let limiter = RateLimiter::new(Rate::per_second(1));
-    acquire(&limiter, 1).await;
-    let first = spawn_waiter(&limiter, 1).await;
-    let second = spawn_waiter(&limiter, 1).await;
+async fn a_caller_is_polled_at_most_three_times_however_many_wait() {
+    for count in [1, 100, 10_000] {
+        let limiter = RateLimiter::new(Rate::per_second(10));
+        let start = Instant::now();
+        let mut callers = JoinSet::new();
+        for _ in 0..count {
+            let limiter = limiter.clone();
+            let mut call = Box::pin(async move { acquire(&limiter, 1).await });
+            let mut polls = 0;
+            callers.spawn(poll_fn(move |context| {
+                polls += 1;
+                assert!(polls <= 3, "a caller was woken needlessly");
+                call.as_mut().poll(context)
+            }));
+        }
 
-    assert!(try_acquire(&limiter, 1).await.is_err());
-    assert!(first.await.unwrap() < second.await.unwrap());
-}
-
-/// There are more of them than fit into the channel variant's channel.
-#[tokio::test(start_paused = true)]
-async fn callers_that_arrive_together_are_all_served() {
-    let limiter = RateLimiter::new(Rate::per_second(1));
-    let start = Instant::now();
-    let mut callers = JoinSet::new();
-    for _ in 0..200 {
-        let limiter = limiter.clone();
-        callers.spawn(async move { acquire(&limiter, 1).await });
+        callers.join_all().await;
+        assert_eq!(start.elapsed(), SECOND / 10 * (count - 1));
     }
-
-    callers.join_all().await;
-    assert_eq!(start.elapsed(), SECOND * 199);
-}
-
-/// The first waiter is often the one that times out, and must not take a token with it.
-#[tokio::test(start_paused = true)]
-async fn at_twice_the_rate_callers_with_a_timeout_still_get_the_full_rate() {
-    let limiter = RateLimiter::new(Rate::per_second(100));
-    let mut callers = JoinSet::new();
-    for _ in 0..1_000 {
-        let limiter = limiter.clone();
-        callers.spawn(async move { timeout(MILLISECOND * 102, limiter.acquire()).await });
-        sleep(MILLISECOND * 5).await;
-    }
-
-    let served = callers.join_all().await.into_iter().flatten().count();
-    assert_eq!(served, 510, "one every 10 ms until the last caller times out");
 }
 
 /// Unlike `sleep`, `advance` does not round up to a millisecond, which would hide a short delay.

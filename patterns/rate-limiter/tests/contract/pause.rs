@@ -54,20 +54,6 @@ async fn of_overlapping_pauses_the_latest_end_counts() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_shorter_pause_counts_if_it_ends_later() {
-    let limiter = RateLimiter::new(Rate::per_second(1));
-    let start = Instant::now();
-    pause(&limiter, SECOND * 10).await;
-
-    // No call in between brings the limiter up to date.
-    sleep(SECOND * 8).await;
-    pause(&limiter, SECOND * 5).await;
-
-    acquire(&limiter, 1).await;
-    assert_eq!(start.elapsed(), SECOND * 13);
-}
-
-#[tokio::test(start_paused = true)]
 async fn the_retry_delay_includes_the_pause() {
     let limiter = RateLimiter::new(Rate::per_second(1));
     pause(&limiter, SECOND * 10).await;

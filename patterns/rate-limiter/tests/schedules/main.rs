@@ -25,23 +25,24 @@ mod rate;
 #[path = "."]
 mod channel_variant {
     use crate::channel as variant;
+    use interleave::block_on as finish;
     mod guarantees;
+    mod programs;
 
-    fn pause(limiter: &variant::RateLimiter, duration: std::time::Duration) {
-        interleave::block_on(limiter.pause(duration));
-    }
+    type Model = crate::model::FairBucket<true>;
 }
 
 #[path = "."]
 mod lock_variant {
     use crate::lock as variant;
+    use std::convert::identity as finish;
     mod guarantees;
+    mod programs;
 
-    fn pause(limiter: &variant::RateLimiter, duration: std::time::Duration) {
-        limiter.pause(duration);
-    }
+    type Model = crate::model::FairBucket<false>;
 }
 
+mod model;
 mod try_acquire;
 #[path = "mistakes.rs"]
 mod wrong_on_purpose;

@@ -1,4 +1,4 @@
-//! Tests of races between threads that call `try_acquire`, on the lock variant and on `PerKey`.
+//! Tests of races between threads that call `try_acquire` on `PerKey`.
 //!
 //! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions, and fails
 //! if one panics or deadlocks. It returns the number of schedules, which each test checks to be
@@ -6,20 +6,10 @@
 
 use std::thread;
 
-use interleave::{calls, holds, in_turn};
+use interleave::holds;
 
+use crate::keyed;
 use crate::rate::Rate;
-use crate::{keyed, lock};
-
-/// `in_turn` checks that two threads get results that some sequential order of the calls gives.
-#[test]
-fn concurrent_try_acquire_calls_behave_like_sequential_ones() {
-    let schedules = in_turn(
-        || lock::RateLimiter::new(Rate::per_second(1).with_burst(2)),
-        calls![|limiter| limiter.try_acquire(), |limiter| limiter.try_acquire_many(2)],
-    );
-    assert!(schedules > 10);
-}
 
 #[test]
 fn two_threads_that_use_a_new_key_share_one_bucket() {

@@ -6,13 +6,12 @@
 //! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::cell::OnceCell;
+use std::fmt::{self, Write};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, Barrier};
 use std::thread;
-use std::time::{Duration, Instant};
 
-use super::variant::RwLock;
+use super::variant::{ReadGuard, RwLock, WriteGuard};
 use crate::with_timeout;
 
 #[test]
@@ -34,101 +33,23 @@ fn many_readers_hold_the_lock_at_once() {
 }
 
 #[test]
-fn try_read_succeeds_during_a_read_but_not_during_a_write() {
+fn an_attempt_succeeds_only_if_it_would_not_have_to_wait() {
     with_timeout(|| {
         let lock = RwLock::new(0);
 
         let reader = lock.read();
         assert_eq!(lock.try_read().as_deref(), Some(&0));
+        assert!(lock.try_write().is_none());
         drop(reader);
 
-        let mut writer = lock.write();
+        let mut writer = lock.try_write().unwrap();
         *writer = 1;
         assert!(lock.try_read().is_none());
+        assert!(lock.try_write().is_none());
         drop(writer);
 
         assert_eq!(lock.try_read().as_deref(), Some(&1));
         drop(lock.write());
-    });
-}
-
-/// Two readers take turns so that one of them always holds the lock. The writer gets it only if a
-/// waiting writer blocks new readers.
-#[test]
-fn overlapping_readers_do_not_starve_a_writer() {
-    with_timeout(|| {
-        let lock = RwLock::new(());
-        let reads = AtomicUsize::new(0);
-        let written = AtomicBool::new(false);
-
-        // Each reader holds the lock until the next one has it too. If that takes 100 ms, the next
-        // one must be blocked by the writer.
-        let wait_for_next_reader = || {
-            let own_number = reads.fetch_add(1, SeqCst) + 1;
-            let deadline = Instant::now() + Duration::from_millis(100);
-            while reads.load(SeqCst) == own_number && Instant::now() < deadline {
-                thread::yield_now();
-            }
-        };
-
-        thread::scope(|scope| {
-            for _ in 0..2 {
-                scope.spawn(|| {
-                    while !written.load(SeqCst) {
-                        let _guard = lock.read();
-                        wait_for_next_reader();
-                    }
-                });
-            }
-
-            // Write only once the readers are overlapping.
-            while reads.load(SeqCst) < 10 {
-                thread::yield_now();
-            }
-            let _guard = lock.write();
-            written.store(true, SeqCst);
-        });
-    });
-}
-
-/// Three threads write without a pause, and the main thread must still get to read and write.
-#[test]
-fn busy_writers_do_not_starve_other_callers() {
-    with_timeout(|| {
-        let lock = RwLock::new(());
-        let writes = AtomicUsize::new(0);
-        let done = AtomicBool::new(false);
-
-        let slow_write = || {
-            writes.fetch_add(1, SeqCst);
-            let deadline = Instant::now() + Duration::from_micros(200);
-            while Instant::now() < deadline {}
-        };
-
-        let wait_for_next_write = || {
-            let previous = writes.load(SeqCst);
-            while writes.load(SeqCst) == previous {
-                thread::yield_now();
-            }
-        };
-
-        thread::scope(|scope| {
-            for _ in 0..3 {
-                scope.spawn(|| {
-                    while !done.load(SeqCst) {
-                        let _guard = lock.write();
-                        slow_write();
-                    }
-                });
-            }
-            for _ in 0..10 {
-                wait_for_next_write();
-                drop(lock.read());
-                wait_for_next_write();
-                drop(lock.write());
-            }
-            done.store(true, SeqCst);
-        });
     });
 }
 
@@ -200,4 +121,33 @@ fn the_value_may_be_larger_than_the_default_stack() {
         lock.write()[0] = 2;
         assert_eq!(lock.read()[..2], [2, 1]);
     });
+}
+
+#[test]
+fn the_lock_can_be_read_while_it_is_being_formatted() {
+    struct Reads<'a>(&'a RwLock<u32>);
+
+    impl Write for Reads<'_> {
+        fn write_str(&mut self, _: &str) -> fmt::Result {
+            self.0.try_read().map(drop).ok_or(fmt::Error)
+        }
+    }
+
+    with_timeout(|| {
+        let lock = RwLock::new(0);
+        write!(Reads(&lock), "{lock:?}").unwrap();
+    });
+}
+
+/// This does not compile if a guard is `Send`, because both implementations would apply to it.
+#[test]
+fn the_guards_are_sync_but_not_send() {
+    trait OnlySync<Which> {
+        fn check() {}
+    }
+    impl<T: Sync> OnlySync<()> for T {}
+    impl<T: Sync + Send> OnlySync<bool> for T {}
+
+    ReadGuard::<u32>::check();
+    WriteGuard::<u32>::check();
 }

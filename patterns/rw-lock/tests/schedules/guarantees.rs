@@ -10,19 +10,19 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Arc, Barrier};
 use std::thread::{self, JoinHandle};
 
-use interleave::{calm, holds, until_others_wait};
+use interleave::{calm, holds, steps, until_others_wait};
 
 use super::variant::RwLock;
 
 /// Each writer appends one letter, so the value records the order of the writes.
 type Lock = Arc<RwLock<String>>;
 
-pub(crate) fn spawn_writer(lock: &Lock, letter: char) -> JoinHandle<()> {
+fn spawn_writer(lock: &Lock, letter: char) -> JoinHandle<()> {
     let lock = Arc::clone(lock);
     thread::spawn(move || lock.write().push(letter))
 }
 
-pub(crate) fn spawn_reader(lock: &Lock) -> JoinHandle<String> {
+fn spawn_reader(lock: &Lock) -> JoinHandle<String> {
     let lock = Arc::clone(lock);
     thread::spawn(move || lock.read().clone())
 }
@@ -30,7 +30,7 @@ pub(crate) fn spawn_reader(lock: &Lock) -> JoinHandle<String> {
 /// Starts a thread and lets it run until it is waiting for the lock.
 ///
 /// `calm` turns off preemptions for this set-up, so threads join the queue in a known order.
-pub(crate) fn enqueue<T>(spawn: impl FnOnce() -> JoinHandle<T>) -> JoinHandle<T> {
+fn enqueue<T>(spawn: impl FnOnce() -> JoinHandle<T>) -> JoinHandle<T> {
     calm(|| {
         let thread = spawn();
         until_others_wait();
@@ -140,45 +140,6 @@ fn writers_run_in_order_of_arrival() {
 }
 
 #[test]
-fn a_writer_that_writes_again_at_once_does_not_overtake_the_waiters() {
-    let schedules = holds(2, || {
-        let lock = Arc::new(RwLock::new(String::new()));
-        let guard = lock.write();
-        let reader = enqueue(|| spawn_reader(&lock));
-        let writer = enqueue(|| spawn_writer(&lock, 'a'));
-        drop(guard);
-
-        let mut letters = lock.write();
-        assert_eq!(*letters, "a", "the waiting writer was overtaken");
-        letters.push('b');
-        drop(letters);
-
-        assert_eq!(reader.join().unwrap(), "", "the waiting reader was overtaken");
-        writer.join().unwrap();
-    });
-    assert!(schedules > 20);
-}
-
-#[test]
-fn a_writer_keeps_its_place_while_the_readers_leave_one_by_one() {
-    let schedules = holds(2, || {
-        let lock = Arc::new(RwLock::new(String::new()));
-        let guards = calm(|| [lock.read(), lock.read()]);
-        let writer = enqueue(|| spawn_writer(&lock, 'a'));
-        let reader = enqueue(|| spawn_reader(&lock));
-
-        for guard in guards {
-            until_others_wait();
-            assert_eq!(*guard, "", "the writer did not wait for the last reader");
-        }
-
-        assert_eq!(reader.join().unwrap(), "a", "the writer was overtaken");
-        writer.join().unwrap();
-    });
-    assert!(schedules > 20);
-}
-
-#[test]
 fn the_waiters_keep_their_order_after_a_writer_panics() {
     let schedules = holds(2, || {
         let lock = Arc::new(RwLock::new(String::new()));
@@ -201,22 +162,6 @@ fn the_waiters_keep_their_order_after_a_writer_panics() {
 }
 
 #[test]
-fn a_successful_try_read_keeps_writers_out() {
-    let schedules = holds(2, || {
-        let lock = Arc::new(RwLock::new(String::new()));
-        let writer = spawn_writer(&lock, 'a');
-
-        if let Some(letters) = lock.try_read() {
-            let before = letters.clone();
-            until_others_wait();
-            assert_eq!(*letters, before);
-        }
-        writer.join().unwrap();
-    });
-    assert!(schedules > 5);
-}
-
-#[test]
 fn try_read_does_not_overtake_a_waiting_writer() {
     holds(2, || {
         let lock = Arc::new(RwLock::new(String::new()));
@@ -231,17 +176,30 @@ fn try_read_does_not_overtake_a_waiting_writer() {
     });
 }
 
+/// A writer that is woken needlessly makes steps too: it locks the mutex and waits again.
 #[test]
-fn try_read_does_not_slip_in_between_two_writers() {
-    holds(2, || {
-        let lock = Arc::new(RwLock::new(String::new()));
-        let guard = lock.write();
-        let writer = enqueue(|| spawn_writer(&lock, 'a'));
+fn a_write_wakes_one_writer_however_many_wait() {
+    for writers in [1, 10, 100] {
+        let scenario = move || {
+            let lock = Arc::new(RwLock::new(String::new()));
+            let guard = lock.write();
+            for _ in 0..writers {
+                let lock = Arc::clone(&lock);
+                thread::spawn(move || {
+                    let _guard = lock.write();
+                    thread::yield_now();
+                });
+            }
+            until_others_wait();
 
-        drop(guard);
-        assert!(lock.try_read().is_none_or(|letters| *letters == "a"));
-        writer.join().unwrap();
-    });
+            let before = steps();
+            drop(guard);
+            drop(lock.write());
+            let per_write = (steps() - before) / (writers + 1);
+            assert!(per_write <= 15, "{per_write} steps per write with {writers} writers");
+        };
+        holds(0, move || calm(scenario));
+    }
 }
 
 /// A variant whose value belongs to another thread has to wait for that thread.

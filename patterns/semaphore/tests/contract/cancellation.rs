@@ -13,7 +13,6 @@ use std::time::Duration;
 use cancel_anywhere::{cancel_anywhere, holds};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
-use tokio_test::{assert_pending, assert_ready, task::spawn};
 
 use super::variant::Semaphore;
 
@@ -60,60 +59,4 @@ fn a_cancelled_waiter_does_not_block_the_next_one() {
         drop(wants_two.await.unwrap());
         drop(wants_one.await.unwrap());
     });
-}
-
-#[test]
-fn a_cancellation_lets_no_small_waiter_overtake_a_large_one() {
-    let semaphore = Semaphore::new(2);
-    let _held = semaphore.try_acquire();
-    let mut large = spawn(semaphore.acquire_many(2));
-    let mut cancelled = spawn(semaphore.acquire());
-    let mut small = spawn(semaphore.acquire());
-    assert_pending!(large.poll());
-    assert_pending!(cancelled.poll());
-    assert_pending!(small.poll());
-
-    drop(cancelled);
-    assert!(small.poll().is_pending(), "the small waiter overtook the large one");
-}
-
-#[test]
-fn the_waiters_keep_their_order_whichever_of_them_is_cancelled() {
-    for cancelled in 0..4 {
-        let semaphore = Semaphore::new(1);
-        let held = semaphore.try_acquire();
-        let mut waiters: Vec<_> = (0..4).map(|_| spawn(semaphore.acquire())).collect();
-        for waiter in &mut waiters {
-            assert_pending!(waiter.poll());
-        }
-
-        drop(waiters.remove(cancelled));
-        drop(held);
-        while let Some((first, later)) = waiters.split_first_mut() {
-            for waiter in later {
-                assert!(waiter.poll().is_pending(), "a later waiter was served first");
-            }
-            assert!(first.is_woken());
-            drop(assert_ready!(first.poll()));
-            drop(waiters.remove(0));
-        }
-    }
-}
-
-#[test]
-fn a_cancellation_can_serve_several_waiters() {
-    let semaphore = Semaphore::new(3);
-    let _held = semaphore.try_acquire();
-    let mut cancelled = spawn(semaphore.acquire_many(3));
-    let mut first = spawn(semaphore.acquire());
-    let mut second = spawn(semaphore.acquire());
-    assert_pending!(cancelled.poll());
-    assert_pending!(first.poll());
-    assert_pending!(second.poll());
-
-    drop(cancelled);
-    assert!(first.is_woken());
-    let _first_permit = assert_ready!(first.poll());
-    assert!(second.is_woken());
-    let _second_permit = assert_ready!(second.poll());
 }

@@ -90,20 +90,22 @@ fn one_release_can_serve_several_waiters() {
 }
 
 #[test]
-fn one_release_serves_waiters_only_up_to_the_first_that_wants_too_many() {
-    let semaphore = Semaphore::new(3);
-    let held = semaphore.try_acquire_many(3);
-    let mut first = spawn(semaphore.acquire());
-    let mut large = spawn(semaphore.acquire_many(3));
-    let mut last = spawn(semaphore.acquire());
-    assert_pending!(first.poll());
-    assert_pending!(large.poll());
-    assert_pending!(last.poll());
+fn a_release_wakes_one_waiter_however_many_there_are() {
+    for callers in [1, 100, 1_000] {
+        let semaphore = Semaphore::new(1);
+        let mut held = semaphore.try_acquire().unwrap();
+        let mut waiters: Vec<_> = (0..callers).map(|_| spawn(semaphore.acquire())).collect();
+        for waiter in &mut waiters {
+            assert_pending!(waiter.poll());
+        }
 
-    drop(held);
-    let _first_permit = assert_ready!(first.poll());
-    assert_pending!(large.poll());
-    assert!(last.poll().is_pending(), "the last waiter overtook the large one");
+        for first in 0..callers {
+            drop(held);
+            let woken = waiters[first..].iter().filter(|waiter| waiter.is_woken());
+            assert_eq!(woken.count(), 1);
+            held = assert_ready!(waiters[first].poll());
+        }
+    }
 }
 
 #[test]

@@ -6,15 +6,15 @@
 //!
 //! `main.rs` compiles this file once per variant and provides that variant as `super::variant`.
 
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::task::{Context, Waker};
 use std::thread::{self, JoinHandle};
 
-use interleave::{block_on, holds, until_others_wait};
+use interleave::holds;
 
-use super::variant::{Permit, Semaphore};
+use super::variant::Semaphore;
 
 /// Calls `run` on a new thread with a clone of the semaphore.
 fn spawn(semaphore: &Semaphore, run: impl FnOnce(Semaphore) + Send + 'static) -> JoinHandle<()> {
@@ -26,13 +26,6 @@ fn spawn(semaphore: &Semaphore, run: impl FnOnce(Semaphore) + Send + 'static) ->
 fn acquire_and_cancel(semaphore: &Semaphore, count: usize) {
     let future = pin!(semaphore.acquire_many(count));
     let _ = future.poll(&mut Context::from_waker(Waker::noop()));
-}
-
-/// Starts waiting for `count` permits, which must not be available, and returns the future.
-fn enqueue(semaphore: &Semaphore, count: usize) -> Pin<Box<impl Future<Output = Permit>>> {
-    let mut future = Box::pin(semaphore.acquire_many(count));
-    assert!(future.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
-    future
 }
 
 #[test]
@@ -68,42 +61,6 @@ fn two_callers_that_both_want_all_permits_do_not_deadlock() {
 }
 
 #[test]
-fn a_thread_waits_behind_an_earlier_task_that_wants_more() {
-    for acquire in
-        [Semaphore::acquire_blocking, |shared: &Semaphore| shared.acquire_many_blocking(2)]
-    {
-        holds(2, move || {
-            let semaphore = Semaphore::new(3);
-            let held = semaphore.try_acquire_many(3);
-            let earlier = enqueue(&semaphore, 3);
-            let later = spawn(&semaphore, move |semaphore| drop(acquire(&semaphore)));
-            until_others_wait();
-
-            drop(held);
-            let permit = block_on(earlier);
-            until_others_wait();
-            assert!(!later.is_finished(), "the thread overtook the task");
-
-            drop(permit);
-            later.join().unwrap();
-        });
-    }
-}
-
-#[test]
-fn a_cancelled_waiter_does_not_block_the_next_one() {
-    let schedules = holds(2, || {
-        let semaphore = Semaphore::new(2);
-        // One permit stays free. The main thread may be queued behind the caller that wants two.
-        let _held = semaphore.try_acquire();
-        let cancelled = spawn(&semaphore, |semaphore| acquire_and_cancel(&semaphore, 2));
-        drop(semaphore.acquire_blocking());
-        cancelled.join().unwrap();
-    });
-    assert!(schedules > 10);
-}
-
-#[test]
 fn a_release_that_races_with_a_cancellation_reaches_the_other_waiter() {
     let schedules = holds(2, || {
         let semaphore = Semaphore::new(1);
@@ -117,24 +74,6 @@ fn a_release_that_races_with_a_cancellation_reaches_the_other_waiter() {
         assert_eq!(semaphore.available_permits(), 1);
     });
     assert!(schedules > 50);
-}
-
-#[test]
-fn a_release_for_several_waiters_reaches_the_others_whichever_is_cancelled_meanwhile() {
-    for cancelled in 0..3 {
-        let schedules = holds(2, move || {
-            let semaphore = Semaphore::new(3);
-            let held = semaphore.try_acquire_many(3);
-            let mut waiters: Vec<_> = (0..3).map(|_| enqueue(&semaphore, 1)).collect();
-
-            let releasing = thread::spawn(move || drop(held));
-            drop(waiters.remove(cancelled));
-            let _permits: Vec<_> = waiters.into_iter().map(block_on).collect();
-            releasing.join().unwrap();
-            assert_eq!(semaphore.available_permits(), 1);
-        });
-        assert!(schedules > 2);
-    }
 }
 
 #[test]

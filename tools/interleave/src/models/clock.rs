@@ -4,10 +4,11 @@
 //! same in every run. Times are stored as the `Duration` since an arbitrary origin.
 
 use std::cell::RefCell;
+use std::future::poll_fn;
 use std::mem;
 use std::ops::{Add, AddAssign, Sub, SubAssign};
 use std::sync::{Arc, LazyLock};
-use std::task::{Wake, Waker};
+use std::task::{Poll, Wake, Waker};
 use std::time::Duration;
 
 use shuttle::current::context_switches;
@@ -58,14 +59,24 @@ pub fn advance(by: Duration) {
     }
 }
 
-/// Makes the timeouts of `parking_lot`'s `Condvar` expire only through [`advance`], for the rest of
-/// the run. This keeps a thread that wakes periodically from multiplying the schedules.
+/// Makes sleeps, and the timeouts of tokio and of `parking_lot`'s `Condvar`, end only through
+/// [`advance`], for the rest of the run.
+///
+/// This keeps a thread that wakes periodically from multiplying the schedules.
 pub fn pause() {
     CLOCK.with_borrow_mut(|clock| clock.is_paused = true);
 }
 
 pub(super) fn is_paused() -> bool {
     CLOCK.with_borrow(|clock| clock.is_paused)
+}
+
+/// Waits until another thread has advanced the paused clock to the deadline.
+pub(super) fn advanced_to(deadline: Instant) -> impl Future<Output = ()> {
+    poll_fn(move |context| {
+        deadline.set_timer(context.waker().clone());
+        if deadline.is_due() { Poll::Ready(()) } else { Poll::Pending }
+    })
 }
 
 /// Blocks until `is_done` returns true or the deadline has come, and returns whether it is done.

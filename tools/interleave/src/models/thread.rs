@@ -19,7 +19,7 @@ pub use std::thread::{Result, available_parallelism};
 pub use super::local::{AccessError, LocalKey};
 pub use super::panics::panicking;
 
-use super::clock::{Instant, wait_until};
+use super::clock::{Instant, advanced_to, is_paused, wait_until};
 use super::panics;
 use super::turns::{self, end_run, switch_point, until_others_wait};
 use crate::record::{Action, record};
@@ -142,7 +142,11 @@ pub fn park_timeout(time: Duration) {
 
 /// Blocks until the simulated clock has advanced by `time`.
 pub fn sleep(time: Duration) {
-    idle(|| wait_until(Instant::after(time), || false));
+    if is_paused() {
+        idle(|| crate::block_on(advanced_to(Instant::after(time))));
+    } else {
+        idle(|| wait_until(Instant::after(time), || false));
+    }
 }
 
 /// Sleeps for a number of milliseconds. Std has deprecated this, but older crates still use it.

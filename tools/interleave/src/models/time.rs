@@ -29,12 +29,15 @@ pub use std::time::Duration;
 use shuttle::future::yield_now;
 
 pub use super::clock::Instant;
-use super::clock::advance_towards;
+use super::clock::{advance_towards, advanced_to, is_paused};
 
 /// Waits until the deadline. A deadline that has overflowed the clock never comes.
 pub async fn sleep_until(deadline: Instant) {
     if deadline >= Instant::NEVER {
         return pending().await;
+    }
+    if is_paused() {
+        return advanced_to(deadline).await;
     }
 
     // The timer only keeps other tasks from skipping this deadline. The loop needs no wakeup.

@@ -115,6 +115,14 @@ pub fn until_others_wait() {
     stop_checking();
 }
 
+/// Returns the number of steps that all threads have made in this run.
+///
+/// A step is an operation on a lock, a channel or an atomic, or a wait. Unlike a time, their number
+/// is the same on every machine, so a test can assert what a call costs.
+pub fn steps() -> usize {
+    TURNS.with_borrow(|turns| turns.step)
+}
+
 /// Lets the scheduler switch to another thread. Threads never switch between two such points.
 pub(crate) fn switch_point() {
     if std::thread::panicking() {
