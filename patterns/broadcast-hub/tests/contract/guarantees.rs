@@ -99,10 +99,20 @@ async fn no_more_messages_are_kept_than_the_capacity() {
 
 #[tokio::test(start_paused = true)]
 async fn no_messages_are_kept_without_subscribers() {
+    assert_messages_are_freed(async |_| {}).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_closed_hub_keeps_no_messages_without_subscribers() {
+    assert_messages_are_freed(Hub::close).await;
+}
+
+async fn assert_messages_are_freed(before_leaving: impl AsyncFnOnce(&Hub<Arc<()>>)) {
     let hub = Hub::new(10);
     let message = Arc::new(());
     let subscribers = [hub.subscribe().await, hub.subscribe().await, hub.subscribe().await];
     hub.publish(Arc::clone(&message)).await;
+    before_leaving(&hub).await;
     settle().await;
 
     drop(subscribers);
@@ -192,16 +202,18 @@ async fn try_recv_takes_a_whole_backlog_and_then_reports_the_end() {
 async fn dropped_subscribers_do_not_accumulate_while_nothing_is_published() {
     let hub = Hub::new(1);
     let message = Arc::new(());
-    let subscriber = hub.subscribe().await;
-    hub.publish(Arc::clone(&message)).await;
-    settle().await;
+    for visitors in [100, 10] {
+        let subscriber = hub.subscribe().await;
+        hub.publish(Arc::clone(&message)).await;
+        settle().await;
 
-    drop(subscriber);
-    for _ in 0..10 {
-        hub.subscribe().await;
+        drop(subscriber);
+        for _ in 0..visitors {
+            hub.subscribe().await;
+        }
+        settle().await;
+        assert_eq!(Arc::strong_count(&message), 1);
     }
-    settle().await;
-    assert_eq!(Arc::strong_count(&message), 1);
 }
 
 #[tokio::test]

@@ -85,6 +85,22 @@ fn a_subscriber_that_races_with_close_still_ends() {
     assert!(schedules > 10);
 }
 
+/// In the channel variant, the subscription can be the second command in the queue after `Close`.
+#[test]
+fn a_subscriber_that_races_with_close_and_a_late_message_still_ends() {
+    let schedules = holds(1, || {
+        let hub = Hub::new(1);
+        let shared = hub.clone();
+        thread::spawn(move || {
+            block_on(shared.close());
+            block_on(shared.publish(1));
+        });
+
+        assert_eq!(receive_all(block_on(hub.subscribe())), []);
+    });
+    assert!(schedules > 3);
+}
+
 #[test]
 fn a_message_that_is_published_just_before_the_hub_closes_is_received() {
     // This race needs one more preemption than the others.

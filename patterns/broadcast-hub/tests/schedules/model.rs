@@ -95,7 +95,9 @@ impl<const HAS_TASK: bool> Model for LossyHub<HAS_TASK> {
                 };
             }
             Len => {
-                return Ready(Output::Count(self.subscribers[thread].as_ref().unwrap().queue.len()));
+                return Ready(Output::Count(
+                    self.subscribers[thread].as_ref().unwrap().queue.len(),
+                ));
             }
             SubscriberCount => {
                 return Ready(Output::Count(self.subscribers.iter().flatten().count()));

@@ -209,13 +209,16 @@ async fn a_caller_is_polled_at_most_three_times_however_many_wait() {
 /// Unlike `sleep`, `advance` does not round up to a millisecond, which would hide a short delay.
 #[tokio::test(start_paused = true)]
 async fn a_retry_after_the_given_delay_succeeds() {
-    let limiter = RateLimiter::new(Rate::per_second(3).with_burst(2));
-    acquire(&limiter, 2).await;
+    // At these rates, a token does not take a whole number of nanoseconds.
+    for rate in [3, 7, 999, 300_000_007] {
+        let limiter = RateLimiter::new(Rate::per_second(rate).with_burst(rate));
+        acquire(&limiter, rate).await;
 
-    for count in [1, 2, 2, 1] {
-        let error = try_acquire(&limiter, count).await.unwrap_err();
-        advance(error.retry_after).await;
-        assert_eq!(try_acquire(&limiter, count).await, Ok(()));
+        for count in [1, 2, rate, rate / 2, 1] {
+            let error = try_acquire(&limiter, count).await.unwrap_err();
+            advance(error.retry_after).await;
+            assert_eq!(try_acquire(&limiter, count).await, Ok(()), "{count} at {rate} per second");
+        }
     }
 }
 

@@ -22,6 +22,8 @@ fn many_readers_hold_the_lock_at_once() {
         let lock = RwLock::new(());
         let all_reading = Barrier::new(READERS);
         thread::scope(|scope| {
+            // Most readers arrive during this write, so its end has to admit all of them.
+            let _writer = lock.write();
             for _ in 0..READERS {
                 scope.spawn(|| {
                     let _guard = lock.read();

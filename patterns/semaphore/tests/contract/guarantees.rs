@@ -75,18 +75,21 @@ fn a_released_permit_is_kept_for_a_large_waiter_ahead_of_a_small_one() {
 
 #[test]
 fn one_release_can_serve_several_waiters() {
-    let semaphore = Semaphore::new(3);
-    let held = semaphore.try_acquire_many(3);
-    let mut first = spawn(semaphore.acquire());
-    let mut second = spawn(semaphore.acquire_many(2));
-    assert_pending!(first.poll());
-    assert_pending!(second.poll());
+    for total in [2, 100, 10_000] {
+        let semaphore = Semaphore::new(total);
+        let held = semaphore.try_acquire_many(total);
+        let mut waiters: Vec<_> = (0..total).map(|_| spawn(semaphore.acquire())).collect();
+        for waiter in &mut waiters {
+            assert_pending!(waiter.poll());
+        }
 
-    drop(held);
-    assert!(first.is_woken());
-    let _first_permit = assert_ready!(first.poll());
-    assert!(second.is_woken());
-    let _second_permit = assert_ready!(second.poll());
+        drop(held);
+        let mut permits = Vec::new();
+        for waiter in &mut waiters {
+            assert!(waiter.is_woken());
+            permits.push(assert_ready!(waiter.poll()));
+        }
+    }
 }
 
 #[test]
