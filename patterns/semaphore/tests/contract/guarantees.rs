@@ -75,35 +75,40 @@ fn a_released_permit_is_kept_for_a_large_waiter_ahead_of_a_small_one() {
 
 #[test]
 fn one_release_can_serve_several_waiters() {
-    let semaphore = Semaphore::new(3);
-    let held = semaphore.try_acquire_many(3);
-    let mut first = spawn(semaphore.acquire());
-    let mut second = spawn(semaphore.acquire_many(2));
-    assert_pending!(first.poll());
-    assert_pending!(second.poll());
+    for total in [2, 100, 10_000] {
+        let semaphore = Semaphore::new(total);
+        let held = semaphore.try_acquire_many(total);
+        let mut waiters: Vec<_> = (0..total).map(|_| spawn(semaphore.acquire())).collect();
+        for waiter in &mut waiters {
+            assert_pending!(waiter.poll());
+        }
 
-    drop(held);
-    assert!(first.is_woken());
-    let _first_permit = assert_ready!(first.poll());
-    assert!(second.is_woken());
-    let _second_permit = assert_ready!(second.poll());
+        drop(held);
+        let mut permits = Vec::new();
+        for waiter in &mut waiters {
+            assert!(waiter.is_woken());
+            permits.push(assert_ready!(waiter.poll()));
+        }
+    }
 }
 
 #[test]
-fn one_release_serves_waiters_only_up_to_the_first_that_wants_too_many() {
-    let semaphore = Semaphore::new(3);
-    let held = semaphore.try_acquire_many(3);
-    let mut first = spawn(semaphore.acquire());
-    let mut large = spawn(semaphore.acquire_many(3));
-    let mut last = spawn(semaphore.acquire());
-    assert_pending!(first.poll());
-    assert_pending!(large.poll());
-    assert_pending!(last.poll());
+fn a_release_wakes_one_waiter_however_many_there_are() {
+    for callers in [1, 100, 1_000] {
+        let semaphore = Semaphore::new(1);
+        let mut held = semaphore.try_acquire().unwrap();
+        let mut waiters: Vec<_> = (0..callers).map(|_| spawn(semaphore.acquire())).collect();
+        for waiter in &mut waiters {
+            assert_pending!(waiter.poll());
+        }
 
-    drop(held);
-    let _first_permit = assert_ready!(first.poll());
-    assert_pending!(large.poll());
-    assert!(last.poll().is_pending(), "the last waiter overtook the large one");
+        for first in 0..callers {
+            drop(held);
+            let woken = waiters[first..].iter().filter(|waiter| waiter.is_woken());
+            assert_eq!(woken.count(), 1);
+            held = assert_ready!(waiters[first].poll());
+        }
+    }
 }
 
 #[test]
