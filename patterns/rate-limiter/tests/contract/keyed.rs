@@ -78,12 +78,15 @@ async fn the_keys_of_a_spike_are_removed_even_if_no_new_key_arrives() {
 
 #[tokio::test(start_paused = true)]
 async fn a_key_is_kept_until_its_bucket_is_full() {
-    let limiter = PerKey::new(Rate::per_second(1).with_burst(2));
-    limiter.try_acquire_many(KEY, 2).unwrap();
-    sleep(SECOND).await;
+    // With the longer period, a sweep is also due because of the time that has passed.
+    for period in [SECOND, SECOND * 3600] {
+        let limiter = PerKey::new(Rate::new(1, period).with_burst(2));
+        limiter.try_acquire_many(KEY, 2).unwrap();
+        sleep(period).await;
 
-    trigger_a_sweep(&limiter);
-    assert!(limiter.try_acquire_many(KEY, 2).is_err(), "the key got a new, full bucket");
+        trigger_a_sweep(&limiter);
+        assert!(limiter.try_acquire_many(KEY, 2).is_err(), "the key got a new, full bucket");
+    }
 }
 
 #[tokio::test(start_paused = true)]

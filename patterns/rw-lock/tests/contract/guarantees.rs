@@ -126,17 +126,18 @@ fn the_value_may_be_larger_than_the_default_stack() {
 }
 
 #[test]
-fn the_lock_can_be_read_while_it_is_being_formatted() {
+fn formatting_the_value_through_the_lock_counts_as_a_read() {
     struct Reads<'a>(&'a RwLock<u32>);
 
     impl Write for Reads<'_> {
-        fn write_str(&mut self, _: &str) -> fmt::Result {
+        fn write_str(&mut self, text: &str) -> fmt::Result {
+            assert!(text != "12345" || self.0.try_write().is_none(), "a write overlaps the read");
             self.0.try_read().map(drop).ok_or(fmt::Error)
         }
     }
 
     with_timeout(|| {
-        let lock = RwLock::new(0);
+        let lock = RwLock::new(12345);
         write!(Reads(&lock), "{lock:?}").unwrap();
     });
 }
