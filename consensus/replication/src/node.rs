@@ -304,7 +304,7 @@ impl<C: Clone> Node<C> {
             }
             Message::Ack { len, .. } => self.on_ack(from, len),
             Message::Reject { attempt, retry_from, .. } => {
-                self.on_reject(from, attempt, retry_from)
+                self.on_reject(from, attempt, retry_from);
             }
             Message::Forward { number, command, .. } => self.on_forward(from, number, command),
         }

@@ -25,11 +25,10 @@ fn propose(leader: &mut Server, commands: usize) -> Vec<Body<u32>> {
 fn commands_share_messages_and_a_frozen_follower_gets_only_the_first_1024() {
     let mut leader = Server::new(1, 2, &[]);
     leader.win_election([2]);
-    let mut sizes =
-        |commands| Vec::from_iter(propose(&mut leader, commands).iter().map(entry_count));
+    let mut sizes = || propose(&mut leader, 10_000).iter().map(entry_count).collect::<Vec<_>>();
 
-    assert_eq!(sizes(10_000), [64; 16]);
-    assert_eq!(sizes(10_000), [0], "only a heartbeat follows");
+    assert_eq!(sizes(), [64; 16]);
+    assert_eq!(sizes(), [0], "only a heartbeat follows");
 }
 
 #[test]

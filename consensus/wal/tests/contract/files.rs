@@ -202,7 +202,7 @@ fn release_deletes_the_segments_that_have_only_earlier_records() {
 
     let mut replayed = Vec::new();
     Wal::open(directory, &OPTIONS, |entry| replayed.push(entry.sequence)).unwrap();
-    assert_eq!(replayed, Vec::from_iter(12..=21));
+    assert_eq!(replayed, (12..=21).collect::<Vec<_>>());
 }
 
 #[test]
