@@ -1,14 +1,15 @@
-// The page "Break Raft yourself": it plays recorded runs, and asks the book's server for a new one after each action.
+// The page "Break Raft yourself": it plays recorded runs, and asks the simulator for a new one after each action.
 
 import { narrate } from './events.js';
 import { MAX_COMMAND, MAX_DURATION, NODES, Run, describe, linkName } from './run.js';
+import { play, playScene } from './simulator.js';
 import { isSolved, markSolved } from './solved.js';
 import { Stage, termColor } from './stage.js';
 
 // Simulated milliseconds per real second.
 const SLOW = 60;
 const FAST = 240;
-// How far the server simulates beyond the current time.
+// How far a run is simulated beyond the current time.
 const LOOKAHEAD = 2000;
 const TOOLS = { stop: 'Stop or restart', propose: 'Send a command', timeout: 'Force an election', erase: 'Erase the disk' };
 
@@ -67,12 +68,12 @@ let firstAction = Infinity; // From this time on the run is the reader's own, an
 let latestRequest = 0;
 let isLoading = false;
 
-// Loads a run. Returns false if the reader has asked for another one in the meantime.
-async function load(url) {
+// Waits for a recording, and shows it. Returns false if the reader has asked for another one in the meantime.
+async function load(recording) {
     const request = ++latestRequest;
     isLoading = true;
     try {
-        const loaded = await Run.load(url);
+        const loaded = new Run(await recording);
         if (request !== latestRequest) return false;
         run = loaded;
     } finally {
@@ -87,7 +88,7 @@ async function load(url) {
 
 function simulate(actions, from) {
     const duration = Math.min(from + LOOKAHEAD, MAX_DURATION);
-    return load(`lab/play?${describe({ seed: run.seed, duration, actions })}`);
+    return load(play(describe({ seed: run.seed, duration, actions })));
 }
 
 // Applies the reader's actions at the current time. They replace whatever was going to happen later.
@@ -99,8 +100,8 @@ async function act(...added) {
     try {
         const isLatest = await simulate(actions, time);
         if (!isLatest) return;
-    } catch {
-        return showHint('Your own actions need the book\'s server. Start it with <code>cargo run --release</code> in the repository.', true);
+    } catch (error) {
+        return showHint(error.message, true);
     }
     firstAction = Math.min(firstAction, time);
     isPlaying = true;
@@ -207,11 +208,11 @@ async function openAddress() {
     if (run && !isShared && !scenes.has(wanted)) return; // It is another heading of the page.
     const [firstScene] = scenes.keys();
     let scene = scenes.has(wanted) ? wanted : firstScene;
-    const hasSharedRun = isShared ? await load(`lab/play?${wanted}`).catch(() => false) : false;
+    const hasSharedRun = isShared ? await load(play(wanted)).catch(() => false) : false;
     if (hasSharedRun) {
         scene = undefined;
     } else {
-        const isLatest = await load(`lab/${scene}.json`);
+        const isLatest = await load(playScene(scene));
         if (!isLatest) return;
     }
 

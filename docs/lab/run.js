@@ -1,4 +1,4 @@
-// A recorded run of the Raft lab. `tools/book/src/lab` plays runs and defines the fields of a recording.
+// A recorded run of the Raft lab. `tools/book/lab` plays runs and defines the fields of a recording.
 
 export const NODES = [1, 2, 3, 4, 5];
 export const MAJORITY = 3;
@@ -9,19 +9,13 @@ export const letter = command => String.fromCharCode(64 + command);
 export const linkName = (one, other) => [one, other].sort().join('-');
 export const isSameEntry = (one, other) => one?.term === other.term && one?.command === other.command;
 
-// Writes a run in the form that the server plays and that links hold, such as "7/900/420.cut.1.3,500.stop.2".
+// Writes a run in the form that the simulator plays and that links hold, such as "7/900/420.cut.1.3,500.stop.2".
 export function describe({ seed, duration, actions }) {
     const format = ({ time, kind, node, argument }) => [time, kind, node, argument].filter(part => part !== undefined).join('.');
     return `${seed}/${duration}/${actions.map(format).join(',')}`;
 }
 
 export class Run {
-    static async load(url) {
-        const response = await fetch(url, { headers: { 'x-lab': '1' } });
-        if (!response.ok) throw new Error(`${url} answered ${response.status}`);
-        return new Run(await response.json());
-    }
-
     constructor({ run, states, timers, packets }) {
         const [seed, duration, actions] = run.split('/');
         this.seed = seed;

@@ -1,7 +1,7 @@
 //! Looks at the page in Chromium.
 
 use std::fs;
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
@@ -9,8 +9,10 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 use axum::Router;
 use axum::http::StatusCode;
-use test_support::browser::{Locator, check_page, has_browser, wait_for_element, wait_for_heading};
-use test_support::{Process, wait_until};
+use test_support::Process;
+use test_support::browser::{
+    Locator, check_page, has_browser, start_nginx, wait_for_element, wait_for_heading,
+};
 use tokio::net::TcpListener;
 
 /// Starts a site that is up as long as the flag is set.
@@ -32,28 +34,6 @@ fn start_program(folder: &Path, sites: &str) -> (Process, String) {
     Process::spawn_server(command.arg("sites.toml").current_dir(folder))
 }
 
-/// Starts nginx with its default proxy settings, and returns it with its port.
-async fn start_nginx(folder: &Path, upstream_port: &str) -> (Process, u16) {
-    let port = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap().port();
-    let here = folder.display();
-    let config = format!(
-        "daemon off; master_process off; pid {here}/pid; error_log stderr; events {{}}
-         http {{
-             access_log off; client_body_temp_path {here}/1; proxy_temp_path {here}/2;
-             fastcgi_temp_path {here}/3; uwsgi_temp_path {here}/4; scgi_temp_path {here}/5;
-             server {{
-                 listen 127.0.0.1:{port};
-                 location / {{ proxy_pass http://127.0.0.1:{upstream_port}; }}
-             }}
-         }}"
-    );
-    let file = folder.join("nginx.conf");
-    fs::write(&file, config).unwrap();
-    let nginx = Process::spawn(Command::new("nginx").arg("-c").arg(file));
-    wait_until("nginx listens", async || TcpStream::connect(("127.0.0.1", port)).is_ok()).await;
-    (nginx, port)
-}
-
 #[tokio::test]
 async fn a_visitor_behind_nginx_sees_a_site_go_down_and_come_back() {
     if !has_browser("sitewatch") {
@@ -68,7 +48,8 @@ async fn a_visitor_behind_nginx_sees_a_site_go_down_and_come_back() {
          [[site]]\nname = 'accounts_and_subscriptions_of_the_european_shops'\nurl = 'http://{other}'"
     );
     let (_program, port) = start_program(folder.path(), &sites);
-    let (_nginx, port) = start_nginx(folder.path(), &port).await;
+    let default_proxy = format!("proxy_pass http://127.0.0.1:{port};");
+    let (_nginx, port) = start_nginx(folder.path(), &default_proxy).await;
 
     check_page(async |client, width| {
         let url = format!("http://127.0.0.1:{port}/");

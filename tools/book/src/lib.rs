@@ -36,7 +36,10 @@ The Concurrency Cookbook
 
 cargo run --release                       serves the book on http://127.0.0.1:7878 until Ctrl-C
 cargo run --release -- --port 8000        on another port
-cargo run --release -- build FOLDER       writes the book into a folder, for a web server
+cargo run --release -- build FOLDER       writes the book into a folder, for a web server; its Raft
+                                          lab needs `rustup target add wasm32-unknown-unknown`
+cargo run --release -- build FOLDER --no-wasm
+                                          without that target; the lab only plays its prepared scenes
 cargo run --release -- report NAME..      measures for some minutes, and draws the charts; the names
                                           are recipes and service
 cargo run --release -- redraw             updates the charts, generated text and links to code
@@ -66,7 +69,10 @@ fn run(arguments: &[&str]) -> anyhow::Result<()> {
             let port = port.parse().with_context(|| format!("`{port}` is not a port"))?;
             serve::run(&root()?, port)?;
         }
-        ["build", folder] => build(Path::new(folder))?,
+        ["build", folder] if !folder.starts_with('-') => build(Path::new(folder), Lab::Wasm)?,
+        ["build", folder, "--no-wasm"] | ["build", "--no-wasm", folder] => {
+            build(Path::new(folder), Lab::ScenesOnly)?;
+        }
         ["redraw"] => {
             let root = root()?;
             report::redraw(&root)?;
@@ -78,8 +84,15 @@ fn run(arguments: &[&str]) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// What the Raft lab consists of in a book that has no server.
+#[derive(Clone, Copy)]
+enum Lab {
+    Wasm,
+    ScenesOnly,
+}
+
 /// Writes the book into `folder`. It refuses a folder whose files it might overwrite by mistake.
-fn build(folder: &Path) -> anyhow::Result<()> {
+fn build(folder: &Path, lab: Lab) -> anyhow::Result<()> {
     let is_empty = match fs::read_dir(folder) {
         Ok(entries) => entries.count() == 0,
         Err(_) => !folder.exists(),
@@ -91,7 +104,15 @@ fn build(folder: &Path) -> anyhow::Result<()> {
         folder.display()
     );
 
-    let site = book::render(&root()?)?;
+    let root = root()?;
+    let module = match lab {
+        Lab::Wasm => Some(lab::compile_wasm(&root)?),
+        Lab::ScenesOnly => None,
+    };
+    let mut site = book::render(&root)?;
+    if let Some(module) = module {
+        lab::use_wasm(&mut site, module)?;
+    }
     for (path, bytes) in &site {
         let file = folder.join(path);
         fs::create_dir_all(file.parent().unwrap_or(folder))?;

@@ -125,7 +125,7 @@ fn machine() -> String {
     format!("{}, {cores} cores", model.map_or(env::consts::ARCH, |(_, name)| name))
 }
 
-fn cargo(root: &Path) -> Command {
+pub(crate) fn cargo(root: &Path) -> Command {
     let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     cargo.current_dir(root);
     cargo

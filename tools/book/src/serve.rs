@@ -1,7 +1,7 @@
 //! Serves the book on loopback.
 //!
 //! The whole site is rendered into memory at the start, so no request can reach the file system. The
-//! only response that is computed is a run of the Raft simulator in [`crate::lab`].
+//! only response that is computed is a run of the Raft simulator in [`raft_lab`].
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -22,8 +22,8 @@ use hyper_util::rt::TokioIo;
 use tokio::net::TcpListener;
 use tokio::signal;
 
+use crate::book;
 use crate::html::Site;
-use crate::{book, lab};
 
 /// This is more than a browser opens, and well below the usual limit on open files.
 const MAX_CONNECTIONS: usize = 64;
@@ -158,12 +158,11 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
 /// Plays a run of the lab for one of the book's own pages.
 fn play(request: &Request<Incoming>) -> Response<Full<Bytes>> {
     let run = request.uri().query().filter(|_| is_from_own_page(request.headers()));
-    let Some(recording) = run.and_then(lab::play) else {
+    let Some(json) = run.and_then(raft_lab::play) else {
         let response = Response::builder().status(StatusCode::FORBIDDEN);
         return response.body(Full::default()).expect("the response has no headers");
     };
 
-    let json = serde_json::to_vec(&recording).expect("a recording is plain data");
     let response = Response::builder().header(header::CONTENT_TYPE, "application/json");
     response.body(Full::new(json.into())).expect("the header is well formed")
 }

@@ -161,6 +161,7 @@ fn wrong_usage_is_reported_in_one_line() {
         (ROOT, &["choose"][..], "`choose` is not a command"),
         (ROOT, &["--port", "x"], "`x` is not a port"),
         (ROOT, &["report", "interleave"], "there is no record `interleave`"),
+        (ROOT, &["build", "--no-wasm"], "is not a command"),
         (ROOT, &["build", elsewhere], "neither empty nor an earlier book"),
         (elsewhere, &[], "not in a clone of the cookbook"),
     ] {
@@ -183,9 +184,27 @@ fn building_overwrites_an_earlier_book() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("llms.txt"), "an earlier book").unwrap();
 
-    let output = cookbook(ROOT, &["build", folder.path().to_str().unwrap()]);
+    let output = cookbook(ROOT, &["build", folder.path().to_str().unwrap(), "--no-wasm"]);
 
     assert!(output.status.success(), "{output:?}");
     assert!(folder.path().join("patterns/semaphore/README.html").is_file());
     assert!(folder.path().join("docs/lab/figure-8.json").is_file());
+}
+
+#[test]
+fn building_without_the_wasm_target_says_what_to_install_and_writes_nothing() {
+    let folder = tempfile::tempdir().unwrap();
+    let book = folder.path().join("book");
+    let mut command = Command::new(PROGRAM);
+    command.arg("build").arg(&book).current_dir(ROOT).env("CARGO_TARGET_DIR", folder.path());
+    // This hides the target on a machine that has it.
+    command.env("CARGO_ENCODED_RUSTFLAGS", format!("--sysroot={}", folder.path().display()));
+
+    let output = command.output().unwrap();
+
+    let messages = String::from_utf8(output.stderr).unwrap();
+    let last = messages.lines().last().unwrap();
+    assert!(last.contains("rustup target add wasm32-unknown-unknown"), "{messages}");
+    assert!(!output.status.success());
+    assert!(!book.exists());
 }

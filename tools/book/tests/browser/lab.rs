@@ -4,10 +4,11 @@
 //! interfering with it. The tests follow what happens in the page's list of events.
 
 use anyhow::ensure;
-use serde_json::json;
+use serde_json::{Value, json};
 use test_support::browser::fantoccini::key::Key;
 
 use crate::reader::Reader;
+use crate::server::Server;
 
 const PAGE: &str = "docs/lab.html";
 const EVENTS: &str = ".lab-events";
@@ -54,6 +55,47 @@ pub(crate) async fn solve_challenges(reader: &Reader<'_>) -> anyhow::Result<()> 
     let solved = reader.texts("[data-challenge].is-solved").await?;
     ensure!(solved.len() == 4, "after a reload, only {solved:?} are solved");
     Ok(())
+}
+
+/// Stops the leader, and waits until the other nodes have elected a new one.
+pub(crate) async fn crash_the_leader(reader: &Reader<'_>) -> anyhow::Result<()> {
+    reader.open(PAGE).await?;
+    pause_at(reader, "an-election", "Node 2 becomes the leader of term 2").await?;
+    act(reader, "[data-node='2']", "Node 2 is stopped").await?;
+    reader.sees(EVENTS, "becomes the leader of term 3").await?;
+    reader.screenshot("a-new-leader").await
+}
+
+/// Checks that a link means the same run in WebAssembly, where `usize` has 32 bits, as on the server.
+pub(crate) async fn compare_with_server(
+    reader: &Reader<'_>,
+    server: &Server,
+) -> anyhow::Result<()> {
+    let malformed = "1/9/5.stop.6";
+    let mut runs = vec![malformed.to_owned(), format!("{}/10000/", u64::MAX)];
+    for seed in 0..10 {
+        runs.push(format!(
+            "{seed}/2000/20.timeout.1,200.propose.1.1,300.cut.1.2,310.propose.1.2,400.erase.3,\
+             450.start.3,600.stop.1,1200.heal.1.2,1300.start.1"
+        ));
+    }
+
+    let in_browser = recordings(reader, &runs).await?;
+    let book = format!("http://{}", server.address);
+    let on_server = recordings(&Reader { book: &book, ..*reader }, &runs).await?;
+    for (index, run) in runs.iter().enumerate() {
+        ensure!(on_server[index].is_null() == (run == malformed), "the server misjudges {run}");
+        ensure!(in_browser[index] == on_server[index], "the recordings of {run} differ");
+    }
+    Ok(())
+}
+
+/// Returns what the page gets from its simulator for each run, or null if the run is refused.
+async fn recordings(reader: &Reader<'_>, runs: &[String]) -> anyhow::Result<Vec<Value>> {
+    reader.open(PAGE).await?;
+    let script = "return import(new URL('lab/simulator.js', location)).then(({ play }) =>
+        Promise.all(arguments[0].map(run => play(run).then(JSON.stringify, () => null))))";
+    reader.run(script, json!(runs)).await
 }
 
 /// A new command from the leader's own term commits B too.

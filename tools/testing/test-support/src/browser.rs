@@ -1,5 +1,6 @@
 //! Drives pages in headless Chromium, at the widths of a phone and of a desktop.
 
+use std::net::TcpStream;
 use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::path::Path;
 use std::process::Command;
@@ -15,7 +16,7 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use serde_json::json;
 use tokio::time::timeout;
 
-use crate::Process;
+use crate::{Process, free_port, wait_until};
 
 /// The sizes of the window, in pixels.
 const PHONE_WIDTH: u32 = 390;
@@ -79,6 +80,28 @@ pub async fn wait_for_element(client: &Client, locator: Locator<'_>) -> Element 
 /// Waits until the page's heading is `text`.
 pub async fn wait_for_heading(client: &Client, text: &str) {
     wait_for_element(client, Locator::XPath(&format!("//h1[text()='{text}']"))).await;
+}
+
+/// Starts nginx with these settings for all paths, and returns it with its port.
+pub async fn start_nginx(folder: &Path, settings: &str) -> (Process, u16) {
+    let port = free_port();
+    let here = folder.display();
+    let config = format!(
+        "daemon off; master_process off; pid {here}/pid; error_log stderr; events {{}}
+         http {{
+             access_log off; client_body_temp_path {here}/1; proxy_temp_path {here}/2;
+             fastcgi_temp_path {here}/3; uwsgi_temp_path {here}/4; scgi_temp_path {here}/5;
+             server {{
+                 listen 127.0.0.1:{port};
+                 location / {{ {settings} }}
+             }}
+         }}"
+    );
+    let file = folder.join("nginx.conf");
+    fs::write(&file, config).unwrap();
+    let nginx = Process::spawn(Command::new("nginx").arg("-c").arg(file));
+    wait_until("nginx listens", async || TcpStream::connect(("127.0.0.1", port)).is_ok()).await;
+    (nginx, port)
 }
 
 /// Reads the log in which Chromium records the console of every page.

@@ -7,51 +7,51 @@ use serde::Serialize;
 
 #[derive(Default, Serialize)]
 pub(crate) struct Recording {
-    pub(super) run: String,
-    pub(super) states: BTreeMap<NodeId, History<NodeState>>,
+    pub(crate) run: String,
+    pub(crate) states: BTreeMap<NodeId, History<NodeState>>,
     /// When each node's election timeout expires. Leaders and stopped nodes have none.
-    pub(super) timers: BTreeMap<NodeId, History<Option<u32>>>,
-    pub(super) packets: Vec<Packet>,
+    pub(crate) timers: BTreeMap<NodeId, History<Option<u32>>>,
+    pub(crate) packets: Vec<Packet>,
 }
 
 #[derive(PartialEq, Serialize)]
-pub(super) struct NodeState {
-    pub(super) role: &'static str,
+pub(crate) struct NodeState {
+    pub(crate) role: &'static str,
     /// The number of votes that a candidate has.
-    pub(super) votes: usize,
-    pub(super) leader: Option<NodeId>,
-    pub(super) committed: Index,
-    pub(super) term: Term,
-    pub(super) voted_for: Option<NodeId>,
-    pub(super) log: Vec<Entry>,
+    pub(crate) votes: usize,
+    pub(crate) leader: Option<NodeId>,
+    pub(crate) committed: Index,
+    pub(crate) term: Term,
+    pub(crate) voted_for: Option<NodeId>,
+    pub(crate) log: Vec<Entry>,
 }
 
 #[derive(PartialEq, Serialize)]
-pub(super) struct Entry {
-    pub(super) term: Term,
-    pub(super) command: u32,
+pub(crate) struct Entry {
+    pub(crate) term: Term,
+    pub(crate) command: u32,
 }
 
 /// A message on the network.
 #[derive(Serialize)]
-pub(super) struct Packet {
-    pub(super) sent: u32,
-    pub(super) arrival: u32,
-    pub(super) from: NodeId,
-    pub(super) to: NodeId,
-    pub(super) term: Term,
-    pub(super) kind: &'static str,
+pub(crate) struct Packet {
+    pub(crate) sent: u32,
+    pub(crate) arrival: u32,
+    pub(crate) from: NodeId,
+    pub(crate) to: NodeId,
+    pub(crate) term: Term,
+    pub(crate) kind: &'static str,
     /// The last of the commands that it carries.
-    pub(super) command: Option<u32>,
+    pub(crate) command: Option<u32>,
     /// The time at which it was lost on a cut link.
-    pub(super) lost_at: Option<u32>,
+    pub(crate) lost_at: Option<u32>,
     /// Why the receiver of a vote request refused it.
-    pub(super) refusal: Option<&'static str>,
+    pub(crate) refusal: Option<&'static str>,
 }
 
 /// The changes of a value, in order of time.
 #[derive(Serialize)]
-pub(super) struct History<T>(Vec<Change<T>>);
+pub(crate) struct History<T>(Vec<Change<T>>);
 
 #[derive(Serialize)]
 struct Change<T> {
@@ -66,14 +66,14 @@ impl<T> Default for History<T> {
 }
 
 impl<T: PartialEq> History<T> {
-    pub(super) fn set(&mut self, time: u32, value: T) {
+    pub(crate) fn set(&mut self, time: u32, value: T) {
         if self.0.last().is_none_or(|last| last.value != value) {
             self.0.push(Change { time, value });
         }
     }
 
     #[cfg(test)]
-    pub(super) fn at(&self, time: u32) -> &T {
+    pub(crate) fn at(&self, time: u32) -> &T {
         &self.0.iter().rfind(|change| change.time <= time).unwrap().value
     }
 }
