@@ -152,7 +152,6 @@ fn is_settled(bank: SocketAddr) -> bool {
     call(bank, &Request::InDoubt).is_ok_and(|in_doubt: Vec<TxId>| in_doubt.is_empty())
 }
 
-#[expect(clippy::disallowed_methods, reason = "the other processes can only be polled")]
 fn wait_until(condition: impl Fn() -> bool) -> Result<(), BoxError> {
     let start = Instant::now();
     while !condition() {

@@ -1,6 +1,9 @@
 //! Three processes elect a leader over TCP. The leader is killed, replaced and started again.
 //!
 //! `cargo run -p bully --example bully_cluster`
+//!
+//! To start node 1 by hand, add `-- 1 target/bully-1 127.0.0.1:7101 127.0.0.1:7102 127.0.0.1:7103`.
+//! For nodes 2 and 3, change the id and the folder. Anyone who can connect can disrupt the election.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
@@ -154,7 +157,6 @@ fn wait_for_leader(id: NodeId, addresses: &[SocketAddr]) -> Result<Token> {
     };
     let deadline = Instant::now() + Duration::from_secs(30);
     while Instant::now() < deadline {
-        #[expect(clippy::disallowed_methods, reason = "other processes have to be polled")]
         thread::sleep(Duration::from_millis(100));
         let Some(token) = ask(&addresses[0]) else { continue };
         if token.id == id && addresses.iter().all(|address| ask(address) == Some(token)) {

@@ -2,8 +2,6 @@
 //!
 //! `cargo run -p experiments --example trouble deadlock`, or `blocked`, `busy`, `grows`
 
-#![expect(clippy::disallowed_methods, reason = "the sleeps simulate work and pace the reports")]
-
 use std::collections::HashMap;
 use std::sync::Mutex;
 use std::time::Duration;

@@ -92,7 +92,6 @@ async fn serve(listener: TcpListener) -> io::Result<()> {
     let (reader, mut writer) = stream.into_split();
     let mut requests = BufReader::new(reader).lines();
     while let Some(product) = requests.next_line().await? {
-        #[expect(clippy::disallowed_methods, reason = "simulates a slow database")]
         tokio::time::sleep(SERVER_LATENCY).await;
         writer.write_all(format!("{product} costs {} cents\n", product.len()).as_bytes()).await?;
     }

@@ -106,7 +106,6 @@ async fn write_batch(
 /// Waits for a random time that doubles with each attempt.
 async fn back_off(attempt: u32) {
     let delay = Duration::from_millis(fastrand::u64(25..50) * 2_u64.pow(attempt));
-    #[expect(clippy::disallowed_methods, reason = "the server needs time to recover")]
     tokio::time::sleep(delay).await;
 }
 

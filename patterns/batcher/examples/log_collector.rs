@@ -3,8 +3,6 @@
 //!
 //! `cargo run -p batcher --example log_collector`
 
-#![expect(clippy::disallowed_methods, reason = "the sleeps simulate work and delay the retries")]
-
 use std::error::Error;
 use std::thread;
 use std::time::Duration;

@@ -5,8 +5,6 @@
 //!
 //! `cargo run -p batcher --example pod_logs`
 
-#![expect(clippy::disallowed_methods, reason = "the sleeps simulate the pods and a slow disk")]
-
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::net::SocketAddr;

@@ -41,7 +41,6 @@ async fn handle(
         return Err(StatusCode::GATEWAY_TIMEOUT);
     }
 
-    #[expect(clippy::disallowed_methods, reason = "simulates work")]
     tokio::time::sleep(WORK).await;
     match &service.next {
         Some(url) => fetch(&service.client, url, deadline).await,

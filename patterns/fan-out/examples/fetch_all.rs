@@ -117,7 +117,6 @@ async fn respond(connection: TcpStream) -> io::Result<()> {
         "/missing" => "404 Not Found",
         _ => "200 OK",
     };
-    #[expect(clippy::disallowed_methods, reason = "simulates the network")]
     tokio::time::sleep(Duration::from_millis(if path == "/missing" { 200 } else { 300 })).await;
 
     let headers = format!("Content-Length: {}\r\nConnection: close", path.len());

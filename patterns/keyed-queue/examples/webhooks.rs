@@ -83,6 +83,5 @@ async fn deliver_events(queue: KeyedQueue<u32, u32>) -> Vec<Delivery> {
 
 async fn post(customer: u32) {
     let milliseconds = if customer == SLOW_CUSTOMER { 100 } else { 2 };
-    #[expect(clippy::disallowed_methods, reason = "simulates an HTTP request")]
     tokio::time::sleep(Duration::from_millis(milliseconds)).await;
 }

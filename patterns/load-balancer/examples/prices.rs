@@ -39,7 +39,6 @@ async fn main() -> Result<(), Box<dyn Error>> {
     assert!(errors < 50, "round robin would have sent 200 requests to the failed server");
 
     LAST_SERVER_IS_DOWN.store(false, SeqCst);
-    #[expect(clippy::disallowed_methods, reason = "the next health check runs on a timer")]
     tokio::time::sleep(CHECK_INTERVAL * 3).await;
     let errors = run_clients("It has recovered  ", &client, &balancer).await;
     assert_eq!(errors, 0);

@@ -53,7 +53,6 @@ fn copy_with_retries(
             Ok(()) => return Ok(()),
             Err(error) => println!("retrying after an error: {error}"),
         }
-        #[expect(clippy::disallowed_methods, reason = "the source needs time to recover")]
         thread::sleep(Duration::from_secs(1));
     }
     copy(runtime, from, to, after_batch)

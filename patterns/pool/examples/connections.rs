@@ -33,7 +33,6 @@ async fn main() -> io::Result<()> {
     println!("restarting the server");
     server.abort();
     let _ = server.await;
-    #[expect(clippy::disallowed_methods, reason = "the resets take a moment to reach the client")]
     sleep(Duration::from_millis(20)).await;
     tokio::spawn(serve(TcpListener::bind(address).await?));
 
@@ -101,7 +100,6 @@ async fn serve(listener: TcpListener) -> io::Result<()> {
 }
 
 async fn echo(mut stream: TcpStream) -> io::Result<u64> {
-    #[expect(clippy::disallowed_methods, reason = "it simulates a slow handshake")]
     sleep(Duration::from_millis(20)).await;
     stream.write_all(b"hello\n").await?;
 

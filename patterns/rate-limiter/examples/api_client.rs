@@ -32,7 +32,6 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let limiter = RateLimiter::new(Rate::per_second(40));
     let with = send_requests(&url, Some(limiter)).await?;
 
-    #[expect(clippy::disallowed_methods, reason = "the server counts the last second's requests")]
     tokio::time::sleep(SECOND).await;
     println!("A second later, the client sends without waiting:");
     let without = send_requests(&url, None).await?;

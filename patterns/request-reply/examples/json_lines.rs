@@ -24,7 +24,6 @@ async fn handle(request: Value) -> Value {
     if let Some(numbers) = request["add"].as_array() {
         json!(numbers.iter().filter_map(Value::as_i64).sum::<i64>())
     } else if let Some(seconds) = request["wait"].as_u64() {
-        #[expect(clippy::disallowed_methods, reason = "waiting is what the client asked for")]
         sleep(Duration::from_secs(seconds)).await;
         json!("done")
     } else {

@@ -1,67 +1,41 @@
-//! Reloads a server's configuration while requests read it. Their work is simulated by sleeping.
+//! Updates the version of a configuration on one thread, while four others read it.
 //!
 //! `cargo run -p rw-lock --example config`
 
-use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
-use std::thread;
-use std::time::{Duration, Instant};
-
 use rw_lock::RwLock;
+use std::time::{Duration, Instant};
+use std::{sync::LazyLock, thread};
 
-struct Config {
-    version: u32,
-}
-
-static READERS: AtomicUsize = AtomicUsize::new(0);
-static PEAK: AtomicUsize = AtomicUsize::new(0);
+const WRITER: u32 = 3; // Try 1 to 5.
 
 fn main() {
-    let start = Instant::now();
-    let log = |event: &str| println!("{:.1} s  {event}", start.elapsed().as_secs_f64());
-
-    let config = RwLock::new(Config { version: 1 });
-
-    let serve = |request: u32| {
-        log(&format!("request {request} asks for a read lock"));
-        let config = config.read();
-        let readers = READERS.fetch_add(1, SeqCst) + 1;
-        PEAK.fetch_max(readers, SeqCst);
-        log(&format!("request {request} gets a read lock and sees version {}", config.version));
-        sleep(600);
-        log(&format!("request {request} releases its read lock"));
-        READERS.fetch_sub(1, SeqCst);
-    };
-
-    let reload = || {
-        log("the reload asks for the write lock");
-        let mut config = config.write();
-        config.version += 1;
-        log(&format!("the reload gets the write lock and stores version {}", config.version));
-        sleep(200);
-        log("the reload releases the write lock");
-        READERS.load(SeqCst)
-    };
-
-    let readers_during_write = thread::scope(|scope| {
-        let start_request = |request| {
-            scope.spawn(move || serve(request));
-            sleep(100);
-        };
-        start_request(1);
-        start_request(2);
-        let reload = scope.spawn(reload);
-        sleep(100);
-        // These two wait behind the reload, although only readers hold the lock.
-        start_request(3);
-        start_request(4);
-        reload.join().unwrap()
+    let version = &RwLock::new(1);
+    thread::scope(|scope| {
+        for id in 1..=5 {
+            scope.spawn(move || {
+                log(&format!("thread {id}: asks for the lock"));
+                if id == WRITER {
+                    let mut guard = version.write();
+                    *guard += 1;
+                    work(id, "writes", *guard);
+                } else {
+                    let guard = version.read();
+                    work(id, "reads", *guard);
+                }
+            });
+            thread::sleep(Duration::from_millis(100));
+        }
     });
-
-    let peak = PEAK.load(SeqCst);
-    println!("up to {peak} readers at once, and {readers_during_write} during the write");
 }
 
-#[expect(clippy::disallowed_methods, reason = "simulates work")]
-fn sleep(milliseconds: u64) {
-    thread::sleep(Duration::from_millis(milliseconds));
+fn work(id: u32, action: &str, version: u32) {
+    log(&format!("thread {id}: {action} version {version}"));
+    thread::sleep(Duration::from_millis(500));
+    log(&format!("thread {id}: finishes"));
+}
+
+/// Prints an event, with the time since the first one.
+fn log(event: &str) {
+    static START: LazyLock<Instant> = LazyLock::new(Instant::now);
+    println!("{:.1} s  {event}", START.elapsed().as_secs_f64());
 }

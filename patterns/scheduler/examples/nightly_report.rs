@@ -6,8 +6,6 @@
 //!
 //! `cargo run -p scheduler --example nightly_report`
 
-#![expect(clippy::disallowed_methods, reason = "the example sleeps on a paused clock")]
-
 use std::error::Error;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};

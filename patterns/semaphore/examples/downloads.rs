@@ -1,53 +1,33 @@
-//! Downloads six files, at most three at a time. The network is simulated by a timer.
+//! Downloads five files, a few at a time. A timer simulates the network.
 //!
 //! `cargo run -p semaphore --example downloads`
 
-use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
-use std::time::{Duration, Instant};
-
 use semaphore::Semaphore;
+use std::sync::LazyLock;
 use tokio::task::JoinSet;
+use tokio::time::{Duration, Instant, sleep};
 
-/// How long each file takes to download.
-const MILLISECONDS: [u64; 6] = [500, 100, 300, 300, 400, 200];
+const PERMITS: usize = 2; // Try 1 to 5.
 
-static RUNNING: AtomicUsize = AtomicUsize::new(0);
-static PEAK: AtomicUsize = AtomicUsize::new(0);
-
-#[tokio::main(flavor = "current_thread")]
+#[tokio::main]
 async fn main() {
-    let start = Instant::now();
-    let log = move |file, event| {
-        println!("{:.1} s  file {file} {event}", start.elapsed().as_secs_f64());
-    };
-
-    let limit = Semaphore::new(3);
+    let limit = Semaphore::new(PERMITS);
     let mut downloads = JoinSet::new();
-    for (file, milliseconds) in (1..).zip(MILLISECONDS) {
-        if limit.available_permits() == 0 {
-            log(file, "waits for a permit");
-        }
-        // Acquiring before spawning limits the number of tasks as well.
+    for (file, millis) in (1..).zip([300, 500, 400, 300, 200]) {
+        log(&format!("file {file}: asks for a permit"));
         let permit = limit.acquire().await;
-        log(file, "takes a permit and starts");
+        log(&format!("file {file}: starts"));
         downloads.spawn(async move {
-            download(Duration::from_millis(milliseconds)).await;
-            log(file, "finishes and releases its permit");
+            sleep(Duration::from_millis(millis)).await;
+            log(&format!("file {file}: finishes"));
             drop(permit);
         });
     }
     downloads.join_all().await;
-
-    println!("{} downloads, at most {} at once", MILLISECONDS.len(), PEAK.load(SeqCst));
 }
 
-/// Simulates a download, and records the highest number that were in progress at once.
-async fn download(duration: Duration) {
-    let running = RUNNING.fetch_add(1, SeqCst) + 1;
-    PEAK.fetch_max(running, SeqCst);
-
-    #[expect(clippy::disallowed_methods, reason = "simulates the network")]
-    tokio::time::sleep(duration).await;
-
-    RUNNING.fetch_sub(1, SeqCst);
+/// Prints an event, with the time since the first one.
+fn log(event: &str) {
+    static START: LazyLock<Instant> = LazyLock::new(Instant::now);
+    println!("{:.1} s  {event}", START.elapsed().as_secs_f64());
 }

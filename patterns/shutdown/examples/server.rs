@@ -76,7 +76,6 @@ async fn slow(State(hub): State<Hub<&'static str>>) -> &'static str {
     let kill = Command::new("sh").args(["-c", &format!("kill -TERM {}", process::id())]).status();
     assert!(kill.is_ok_and(|status| status.success()), "this example needs Unix");
 
-    #[expect(clippy::disallowed_methods, reason = "the sleep simulates slow work")]
     tokio::time::sleep(Duration::from_secs(1)).await;
     hub.publish("the slow request is done");
     "the slow response"

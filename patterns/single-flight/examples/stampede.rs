@@ -61,7 +61,6 @@ impl Shop {
     async fn query_database(&self, product: &str) -> io::Result<u32> {
         self.queries.fetch_add(1, Relaxed);
         let price = self.database.lock().unwrap().get(product).copied();
-        #[expect(clippy::disallowed_methods, reason = "simulates a slow response")]
         tokio::time::sleep(Duration::from_millis(100)).await;
         price.ok_or(io::ErrorKind::NotFound.into())
     }

@@ -139,12 +139,22 @@ fn chapter(root: &Path, path: &Path, linked: &mut LinkedFiles) -> anyhow::Result
     if path == Path::new(FRONT_PAGE) {
         content = front::page(&content);
     }
-    let content = inline_svg_images(&root.join(folder), &content)?;
+    let mut content = inline_svg_images(&root.join(folder), &content)?;
+    content += &recorded_runs(root, folder);
 
     for file in links::linked_files(root, folder, &text) {
         linked.add(root, file, &format!("[{title}](ROOT/{})", path.display()))?;
     }
     Ok(Chapter::new(&title.replace('`', ""), content, path, Vec::new()))
+}
+
+/// Returns the element from which `slider.js` reads the runs of the recipe in `folder`, if it has any.
+fn recorded_runs(root: &Path, folder: &Path) -> String {
+    let file = format!("docs/pictures/{}.json", folder.file_name().unwrap_or_default().display());
+    let Ok(runs) = fs::read_to_string(root.join(file)) else { return String::new() };
+    // No tag of a picture may be mistaken for one of the page.
+    let runs = runs.replace('<', "\\u003c");
+    format!("\n<script type=\"application/json\" id=\"cb-runs\">{runs}</script>\n")
 }
 
 fn title(page: &str) -> &str {

@@ -70,6 +70,7 @@ impl Comparisons {
         if clauses.is_empty() {
             return "The variants of this recipe have not been measured yet.\n".to_owned();
         }
-        format!("**Verdict:** {}. {}\n", clauses.join("; "), self.recipes.origin)
+        let explanation = "../../benches/README.md#reading-the-results";
+        format!("**[Verdict]({explanation}):** {}. {}\n", clauses.join("; "), self.recipes.origin)
     }
 }

@@ -2,27 +2,18 @@
 
 use crate::html::{self, HIDE_SIDEBAR};
 
-/// Lines that start like this are only for readers outside the book: the table's header, the gallery
-/// and the command that starts the book.
-const HIDDEN: &[&str] = &["<a ", "<p>", "</p>", "|--", "| Pattern |", "cargo run --release "];
-
-/// `search.js` makes this button open the search.
-const SEARCH: &str = "<button class=\"cb-open-search\"></button>";
-
 pub(crate) fn page(readme: &str) -> String {
-    let is_shown = |line: &&str| !HIDDEN.iter().any(|start| line.starts_with(start));
     let mut page = HIDE_SIDEBAR.to_owned();
     for paragraph in readme.split("\n\n") {
-        let lines: Vec<_> = paragraph.lines().filter(is_shown).collect();
+        let lines: Vec<_> = paragraph.lines().collect();
         page += &match lines.as_slice() {
             ["```text", steps @ .., failure, "```"] => trace(steps, failure),
-            [first, ..] if first.starts_with("| [") => cards(&lines),
+            [header, _rule, rows @ ..] if header.starts_with("| Pattern |") => cards(rows),
             _ => lines.join("\n"),
         };
         page += "\n\n";
     }
-    // The button goes above the first commands.
-    page.replacen("```sh", &format!("{SEARCH}\n\n```sh"), 1)
+    page
 }
 
 /// Gives each thread of a trace its own color and indentation, and leaves out the line numbers.

@@ -89,8 +89,11 @@ pub(crate) fn overview(record: &Record) -> Option<String> {
     for pattern in CORE_PATTERNS {
         let contended = points(pattern, "contended")?;
         let unit = record.runs(pattern, "contended")?[0].unit.split(' ').next()?;
-        let tie =
-            verdict::tie_from(&contended).map_or("no tie".into(), |at| format!("{at} {unit}"));
+        let tie = match verdict::tie_from(&contended) {
+            Some(value) => format!("{value} {unit}"),
+            None if contended.last()?.winner == Winner::Unclear => "unclear".to_owned(),
+            None => "no tie".to_owned(),
+        };
         svg += &text(MARGIN, y + BASELINE_OFFSET, "start", "cb-ink", pattern);
         svg += &horizontal_line(x.start, x.end, y, GRID);
         svg += &dot(points(pattern, "alone")?[0], x, y, "r=\"5\" fill-opacity=\"0\"");

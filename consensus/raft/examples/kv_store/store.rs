@@ -86,7 +86,6 @@ pub(crate) fn run_node(id: NodeId, folder: &Path, addresses: &[SocketAddr]) -> R
     let served = Arc::clone(&node);
     thread::spawn(move || tcp::serve(&listener, move |request| handle(&served, request)));
     while !node.is_stopped() {
-        #[expect(clippy::disallowed_methods, reason = "a health check polls")]
         thread::sleep(Duration::from_millis(100));
     }
     Err(format!("node {id} has stopped").into())
@@ -155,7 +154,6 @@ impl<'a> Client<'a> {
         if reply.is_err() {
             self.connection = None;
             self.current = (self.current + 1) % self.addresses.len();
-            #[expect(clippy::disallowed_methods, reason = "a client backs off during an election")]
             thread::sleep(Duration::from_millis(20));
         }
         reply

@@ -2,6 +2,7 @@
 //!
 //! The nodes are copies of this test program. `CHAOS_SECONDS=600` makes the run longer.
 
+#[expect(clippy::disallowed_methods, reason = "examples may sleep")]
 #[path = "../../examples/kv_store/store.rs"]
 mod store;
 

@@ -151,7 +151,6 @@ impl RemoteBank {
         })
     }
 
-    #[expect(clippy::disallowed_methods, reason = "it leaves time to kill a process in between")]
     fn call_slowly<T: DeserializeOwned>(&self, request: &Request) -> io::Result<T> {
         thread::sleep(self.pause);
         call(self.address, request)

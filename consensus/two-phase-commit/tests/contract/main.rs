@@ -10,6 +10,7 @@ mod channel {
     use two_phase_commit::channel::Coordinator;
     mod guarantees;
     mod kill_stress;
+    #[expect(clippy::disallowed_methods, reason = "examples may sleep")]
     #[path = "../../examples/bank/node.rs"]
     mod node;
     mod recovery;
@@ -21,6 +22,7 @@ mod lock {
     use two_phase_commit::lock::Coordinator;
     mod guarantees;
     mod kill_stress;
+    #[expect(clippy::disallowed_methods, reason = "examples may sleep")]
     #[path = "../../examples/bank/node.rs"]
     mod node;
     mod recovery;

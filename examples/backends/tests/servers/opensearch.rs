@@ -5,6 +5,7 @@
 //! may be sent again.
 
 #[expect(dead_code, reason = "the test calls the example's functions, but not its `main`")]
+#[expect(clippy::disallowed_methods, reason = "examples may sleep")]
 #[path = "../../../../patterns/batcher/examples/elasticsearch.rs"]
 mod example;
 

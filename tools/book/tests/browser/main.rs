@@ -5,12 +5,15 @@
 mod game;
 mod lab;
 mod layout;
+mod published;
 mod reader;
 mod search;
 #[path = "../server/mod.rs"]
 mod server;
+mod sliders;
 mod traces;
 
+use published::Published;
 use reader::Reader;
 use server::Server;
 use test_support::browser::{at_both_widths, has_browser};
@@ -21,9 +24,24 @@ async fn with_reader(test: impl AsyncFn(&Reader<'_>) -> anyhow::Result<()>) {
         return;
     }
     let server = Server::shared();
-    let book = format!("http://{}", server.address);
+    read(&format!("http://{}", server.address), test).await;
+}
+
+/// Like [`with_reader`], but with the static files that `build` writes when given these options.
+async fn with_static_files(
+    options: &[&str],
+    test: impl AsyncFn(&Reader<'_>) -> anyhow::Result<()>,
+) {
+    if !has_browser("the published book") {
+        return;
+    }
+    let published = Published::start(options).await;
+    read(&published.url, test).await;
+}
+
+async fn read(book: &str, test: impl AsyncFn(&Reader<'_>) -> anyhow::Result<()>) {
     at_both_widths(900, async |client, width| {
-        let result = test(&Reader { client, book: &book, width }).await;
+        let result = test(&Reader { client, book, width }).await;
         result.unwrap_or_else(|error| panic!("at {width} pixels: {error:#}"));
     })
     .await;
@@ -61,6 +79,23 @@ async fn the_game_the_lab_and_the_traces_play_to_the_end() {
         lab::watch_every_scene(reader).await?;
         lab::solve_challenges(reader).await?;
         traces::step_through(reader).await
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_slider_changes_the_code_the_output_and_the_picture_without_a_server() {
+    with_static_files(&["--no-wasm"], sliders::move_every_slider).await;
+}
+
+#[tokio::test]
+#[ignore = "run by .ci/nightly lab"]
+async fn the_published_lab_needs_no_server() {
+    let server = Server::shared();
+    with_static_files(&[], async |reader| {
+        lab::crash_the_leader(reader).await?;
+        lab::solve_challenges(reader).await?;
+        lab::compare_with_server(reader, &server).await
     })
     .await;
 }

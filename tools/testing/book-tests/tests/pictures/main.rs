@@ -1,18 +1,25 @@
 //! Draws the picture on each recipe's page by running the recipe's own code on a paused clock.
 //!
-//! `DRAW=1 cargo test -p book-tests --test pictures` writes them all into `docs/pictures`.
-//! Without `DRAW`, a test fails if its picture is out of date.
+//! `DRAW=1 cargo test -p book-tests --test pictures` writes them all into `docs/pictures`, and the
+//! programs of the eleven core patterns and their outputs into their pages. Without `DRAW`, a test
+//! fails if one of these is out of date.
 
 #![allow(dead_code, unreachable_pub, reason = "a picture uses only part of a recipe's file")]
+#![allow(unexpected_cfgs, reason = "a recipe's file may name a feature of its own crate")]
 #![expect(clippy::disallowed_methods, reason = "the sleeps are on a paused clock")]
 
-// `interleave` replaces both crates, which gives the threads in `threads.rs` a paused clock.
+// `interleave` replaces these crates, which gives the threads in `threads.rs` a paused clock.
+extern crate interleave as crossbeam_channel;
+extern crate interleave as flume;
 extern crate interleave as parking_lot;
 extern crate interleave as std;
 
 mod basics;
+mod core_patterns;
 mod distributed;
+mod from_output;
 mod outputs;
+mod recording;
 mod tasks;
 mod threads;
 mod timeline;

@@ -1,4 +1,4 @@
-//! Checks that each program on the pages for beginners prints the output that is shown below it.
+//! Runs the programs of the core patterns, and checks the output of those on the pages for beginners.
 //!
 //! `build.rs` extracts the programs. They run here on the paused clock of the pictures, so that a busy
 //! machine cannot change their output. The doctests run them on the real clock.
@@ -7,6 +7,7 @@
 
 use std::cell::RefCell;
 
+use super::recording::{Position, Program};
 use super::threads::with_paused_clock;
 
 thread_local! {
@@ -22,13 +23,17 @@ macro_rules! println {
     }};
 }
 
-fn check(main: fn(), shown: &'static str) {
+/// Runs a program on the paused clock, and returns what it prints.
+pub(crate) fn printed_by(main: fn()) -> String {
+    let (sender, receiver) = tokio::sync::watch::channel(String::new());
     with_paused_clock(move || {
+        fastrand::seed(1); // Raft's timeouts are random.
         main();
-        let printed = OUTPUT.take();
-        assert!(!printed.is_empty(), "the program prints nothing");
-        assert_eq!(printed, shown);
+        sender.send_replace(OUTPUT.take());
     });
+    let printed = receiver.borrow().clone();
+    assert!(!printed.is_empty(), "the program prints nothing");
+    printed
 }
 
 include!(concat!(env!("OUT_DIR"), "/programs.rs"));

@@ -25,53 +25,6 @@ async fn work(lane: &str, millis: u64) {
     record_while(lane, Bar, sleep(ms(millis))).await;
 }
 
-/// Eight downloads share three permits.
-#[tokio::test(start_paused = true)]
-async fn semaphore() {
-    let limit = &semaphore::Semaphore::new(3);
-    let download = async |number: u64| {
-        let name = format!("download {number}");
-        let _permit = record_while(&name, DottedLine, limit.acquire()).await;
-        work(&name, 200 + number * 73 % 190).await;
-    };
-    join_all((1..=8).map(download)).await;
-    draw("semaphore", &[(DottedLine, "waiting for a permit"), (Bar, "downloading")]);
-}
-
-/// Eight calls arrive at once. A burst of three passes, and the rest follow at ten per second.
-#[tokio::test(start_paused = true)]
-async fn rate_limiter() {
-    let rate = rate_limiter::Rate::per_second(10).with_burst(3);
-    let limiter = &rate_limiter::RateLimiter::new(rate);
-    let call = async |number| {
-        let name = format!("call {number}");
-        record_while(&name, DottedLine, limiter.acquire()).await;
-        record(&name, Dot, now());
-    };
-    join_all((1..=8).map(call)).await;
-    draw("rate-limiter", &[(DottedLine, "waiting for a token"), (Dot, "call allowed")]);
-}
-
-/// Six pages are downloaded three at a time. One download fails, and the others continue.
-#[tokio::test(start_paused = true)]
-async fn fan_out() {
-    let pages = (1..=6).map(|number| format!("page {number}"));
-    add_lanes(pages.clone().chain(["results".into()]));
-    let download = |page: String| async move {
-        let start = now();
-        let is_bad = page == "page 3";
-        let last_byte = page.bytes().next_back().unwrap();
-        sleep(ms(150 + u64::from(last_byte) * 97 % 260)).await;
-        record(&page, if is_bad { RedBar } else { Bar }, start);
-        if is_bad { Err("not found") } else { Ok(()) }
-    };
-    fan_out::FanOut::new(pages, 3, download)
-        .for_each(|result, _| record("results", if result.is_ok() { Dot } else { Cross }, now()))
-        .await;
-    let legend = [(Bar, "downloading"), (RedBar, "failed"), (Dot, "result"), (Cross, "error")];
-    draw("fan-out", &legend);
-}
-
 /// The same computation delays a heartbeat when it runs in a task, but not when it runs on the pool.
 #[tokio::test(start_paused = true)]
 async fn fork_join() {
@@ -235,39 +188,6 @@ async fn single_flight() {
         (Cross, "timeout"),
     ];
     draw("single-flight", &legend);
-}
-
-/// A slow subscriber misses messages, and delays neither the publisher nor the fast subscriber.
-#[tokio::test(start_paused = true)]
-async fn broadcast_hub() {
-    let prices = broadcast_hub::Hub::new(3);
-    add_lanes(["published", "fast", "slow", "slow missed"]);
-    let subscribe = |name, time_per_message| {
-        let mut subscriber = prices.subscribe();
-        async move {
-            while let Some(broadcast_hub::Received { missed, message }) = subscriber.recv().await {
-                // A missed message is drawn at the time at which it was published.
-                for skipped in message - missed..message {
-                    record("slow missed", Cross, ms(80 * skipped));
-                }
-                work(name, time_per_message).await;
-            }
-        }
-    };
-    let fast = subscribe("fast", 30);
-    let slow = subscribe("slow", 210);
-
-    let publish = async {
-        for number in 0..16_u64 {
-            record("published", Dot, now());
-            prices.publish(number);
-            sleep(ms(80)).await;
-        }
-        prices.close();
-    };
-    join!(publish, fast, slow);
-    let legend = [(Dot, "message"), (Bar, "handling it"), (Cross, "missed message")];
-    draw("broadcast-hub", &legend);
 }
 
 /// Each subscriber receives the messages whose topic matches its pattern.

@@ -7,7 +7,6 @@
 //! In this crate `std` is `interleave`, which provides the paused clock. The recipes' source files
 //! are included as modules so that they use it too.
 
-use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
@@ -19,12 +18,20 @@ use super::timeline::{add_lanes, draw, now, record};
 mod byte_queue;
 #[path = "../../../../../patterns/event-log/src/log.rs"]
 mod event_log;
-#[path = "../../../../../patterns/pipeline/src/lock.rs"]
-mod pipeline;
-#[path = "../../../../../patterns/rw-lock/src/lock.rs"]
-mod rw_lock;
-#[path = "../../../../../patterns/worker-pool/src/lock.rs"]
-mod worker_pool;
+
+/// The recipes whose threads block or wait for timeouts in the programs of `core_patterns.rs`.
+#[path = "../../../../.."]
+#[allow(unused_imports, reason = "a program uses only some of the re-exports")]
+pub(crate) mod recipes {
+    #[path = "patterns/pipeline/src/lib.rs"]
+    pub(crate) mod pipeline;
+    #[path = "consensus/raft/src/lib.rs"]
+    pub(crate) mod raft;
+    #[path = "patterns/rw-lock/src/lib.rs"]
+    pub(crate) mod rw_lock;
+    #[path = "patterns/worker-pool/src/lib.rs"]
+    pub(crate) mod worker_pool;
+}
 
 /// Runs threads under a single schedule of `interleave`, whose clock advances when all are blocked.
 pub(crate) fn with_paused_clock(run: impl Fn() + Send + Sync + 'static) {
@@ -36,105 +43,6 @@ pub(crate) fn work(lane: &str, millis: u64) {
     let start = now();
     thread::sleep(ms(millis));
     record(lane, Bar, start);
-}
-
-/// A caller submits jobs faster than three workers can run them, so the queue of two blocks it.
-#[test]
-fn worker_pool() {
-    with_paused_clock(|| {
-        let limits = worker_pool::Limits { workers: 3, capacity: 2 };
-        let pool = worker_pool::Pool::with_name("worker", limits).unwrap();
-        add_lanes(["caller", "worker-0", "worker-1", "worker-2"]);
-
-        for number in 1..=14 {
-            let start = now();
-            pool.submit(move || {
-                let worker = thread::current();
-                let uneven_millis = 100 + number * 53 % 130;
-                work(worker.name().unwrap(), uneven_millis);
-            });
-            record("caller", DottedLine, start);
-            record("caller", Dot, now());
-        }
-
-        drop(pool);
-        let legend = [(Dot, "job queued"), (DottedLine, "queue full"), (Bar, "running a job")];
-        draw("worker-pool", &legend);
-    });
-}
-
-/// Eight photos pass through three stages, which work at the same time.
-#[test]
-fn pipeline() {
-    with_paused_clock(|| {
-        add_lanes(["read", "shrink", "upload"]);
-        let limits = pipeline::Limits { workers: 1, capacity: 1 };
-        let photos = pipeline::map(0..8_u64, limits, |number| {
-            work("read", 60);
-            number
-        });
-        let thumbnails = pipeline::map(photos, limits, |number| {
-            let uneven_millis = 90 + number * 37 % 50;
-            work("shrink", uneven_millis);
-            number
-        });
-
-        for _ in thumbnails {
-            work("upload", 80);
-        }
-        draw("pipeline", &[(Bar, "working on one photo")]);
-    });
-}
-
-/// Readers share the lock, but those that arrive after a waiting writer queue behind it.
-#[test]
-fn rw_lock() {
-    struct Caller {
-        name: &'static str,
-        starts_at: u64,
-        holds_for: u64,
-    }
-
-    with_paused_clock(|| {
-        let lock = Arc::new(rw_lock::RwLock::new(()));
-        let callers = [
-            Caller { name: "reader 1", starts_at: 0, holds_for: 130 },
-            Caller { name: "reader 2", starts_at: 20, holds_for: 160 },
-            Caller { name: "reader 3", starts_at: 50, holds_for: 90 },
-            Caller { name: "writer", starts_at: 100, holds_for: 110 },
-            Caller { name: "reader 4", starts_at: 150, holds_for: 120 },
-            Caller { name: "reader 5", starts_at: 170, holds_for: 100 },
-        ];
-
-        let mut threads = Vec::new();
-        for caller in callers {
-            let lock = Arc::clone(&lock);
-            add_lanes([caller.name]);
-            threads.push(thread::spawn(move || {
-                thread::sleep(ms(caller.starts_at));
-                for _ in 0..2 {
-                    let requested_at = now();
-                    let hold = || {
-                        record(caller.name, DottedLine, requested_at);
-                        work(caller.name, caller.holds_for);
-                    };
-                    if caller.name == "writer" {
-                        let _guard = lock.write();
-                        hold();
-                    } else {
-                        let _guard = lock.read();
-                        hold();
-                    }
-                    thread::sleep(ms(180));
-                }
-            }));
-        }
-
-        for thread in threads {
-            thread.join().unwrap();
-        }
-        draw("rw-lock", &[(DottedLine, "waiting for the lock"), (Bar, "holding the lock")]);
-    });
 }
 
 /// A burst of packets waits in the queue while a slower thread writes them to disk.

@@ -11,8 +11,11 @@ use std::time::Duration;
 use std::{env, fs};
 
 use Shape::{
-    Bar, BlueArrow, Cross, Dot, DottedLine, GrayArrow, Moment, OrangeArrow, RedBar, ThinLine,
+    Bar, BlueArrow, Cross, Dot, DottedLine, GrayArrow, Moment, OrangeArrow, RedBar, RedDot,
+    ThinLine,
 };
+
+pub(crate) const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
 
 /// How an event is drawn. Each picture's legend says what its shapes mean.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -22,6 +25,7 @@ pub(crate) enum Shape {
     Bar,
     RedBar,
     Dot,
+    RedDot,
     Cross,
     GrayArrow,
     OrangeArrow,
@@ -30,14 +34,23 @@ pub(crate) enum Shape {
     Moment,
 }
 
-struct Event {
-    shape: Shape,
+pub(crate) struct Event {
+    pub shape: Shape,
     /// For a moment, this is its label.
-    lane: String,
+    pub lane: String,
     /// This differs from `lane` only for a message.
-    end_lane: String,
-    start: Duration,
-    end: Duration,
+    pub end_lane: String,
+    pub start: Duration,
+    pub end: Duration,
+    /// A number that is written above the start.
+    pub label: Option<String>,
+}
+
+impl Event {
+    pub(crate) fn new(lane: impl Display, shape: Shape, time: Range<Duration>) -> Self {
+        let Range { start, end } = time;
+        Self { shape, lane: lane.to_string(), end_lane: lane.to_string(), start, end, label: None }
+    }
 }
 
 thread_local! {
@@ -77,8 +90,7 @@ pub(crate) fn record(lane: impl Display, shape: Shape, start: Duration) {
 
 /// Records a message that was sent at `start` and arrives now.
 pub(crate) fn record_message(from: impl Display, to: impl Display, shape: Shape, start: Duration) {
-    let event =
-        Event { shape, lane: from.to_string(), end_lane: to.to_string(), start, end: now() };
+    let event = Event { end_lane: to.to_string(), ..Event::new(from, shape, start..now()) };
     if shape != Moment {
         add_lanes([&event.lane, &event.end_lane]);
     }
@@ -102,18 +114,26 @@ pub(crate) async fn record_while<F: Future>(
 ///
 /// The legend must explain exactly the shapes that the picture uses, except for moments.
 pub(crate) fn draw(name: &str, legend: &[(Shape, &str)]) {
-    let root = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../.."));
-    let picture = svg(&title(root, name), legend);
-    let file = root.join(format!("docs/pictures/{name}.svg"));
-    if env::var_os("DRAW").is_some() {
-        fs::write(&file, &picture).unwrap();
+    let picture = svg(&title(name), legend, LANES.take(), &EVENTS.take(), None);
+    compare_or_store(&format!("docs/pictures/{name}.svg"), &picture);
+}
+
+/// Fails unless a file of the repository has this content. If `DRAW` is set, it writes the file.
+pub(crate) fn compare_or_store(file: &str, content: &str) {
+    let path = Path::new(ROOT).join(file);
+    let is_current = fs::read_to_string(&path).is_ok_and(|stored| stored == content);
+    if !is_current {
+        assert!(
+            env::var_os("DRAW").is_some(),
+            "{file} differs from the run; set DRAW=1 to update it"
+        );
+        fs::write(path, content).unwrap();
     }
-    let stored = fs::read_to_string(file).unwrap_or_default();
-    assert!(stored == picture, "{name}.svg differs from the run; set DRAW=1 to draw it again");
 }
 
 /// Returns the alternative text that the recipe or page `name` gives its picture.
-fn title(root: &Path, name: &str) -> String {
+pub(crate) fn title(name: &str) -> String {
+    let root = Path::new(ROOT);
     let pages = [
         format!("patterns/{name}/README.md"),
         format!("consensus/{name}/README.md"),
@@ -134,7 +154,7 @@ const SMALL_LETTER_WIDTH: f64 = 6.2;
 const TITLE_HEIGHT: f64 = 25.0;
 const LEGEND_ROW_HEIGHT: f64 = 17.0;
 /// The colors for readers outside the book, which has its own.
-const STYLE: &str = "<style>
+pub(crate) const STYLE: &str = "<style>
 svg { --ink: #1f2328; --soft: #59636e; --muted: #8c959f; --c1: #0969da; --c2: #bc4c00; --bad: #cf222e }
 @media (prefers-color-scheme: dark) {
 svg { --ink: #e6edf3; --soft: #9198a1; --muted: #6e7681; --c1: #4493f8; --c2: #f0883e; --bad: #f85149 } }
@@ -143,7 +163,7 @@ svg { --ink: #e6edf3; --soft: #9198a1; --muted: #6e7681; --c1: #4493f8; --c2: #f
 .cb-s-muted { stroke: var(--muted) } .cb-s-soft { stroke: var(--soft) }
 </style>";
 /// The SVG attributes of each shape. Later shapes are drawn over earlier ones.
-const ATTRIBUTES: [(Shape, &str); 10] = [
+const ATTRIBUTES: [(Shape, &str); 11] = [
     (
         DottedLine,
         r#"class="cb-s-muted" stroke-width="2" stroke-linecap="round" stroke-dasharray="0 5""#,
@@ -152,6 +172,7 @@ const ATTRIBUTES: [(Shape, &str); 10] = [
     (Bar, r#"class="cb-works" stroke-width="4" stroke-linejoin="round""#),
     (RedBar, r#"class="cb-failed" stroke-width="4" stroke-linejoin="round""#),
     (Dot, r#"class="cb-s-c1" stroke-width="9" stroke-linecap="round""#),
+    (RedDot, r#"class="cb-failed" stroke-width="9" stroke-linecap="round""#),
     (Cross, r#"class="cb-s-soft" stroke-width="2""#),
     (GrayArrow, r#"class="cb-s-soft" stroke-width="1.3""#),
     (OrangeArrow, r#"class="cb-s-c2" stroke-width="1.3""#),
@@ -172,7 +193,7 @@ fn path(shape: Shape, start: Point, end: Point, half_height: f64) -> String {
         DottedLine if end.x - x < 6.0 => String::new(),
         DottedLine => format!("M{:.1} {y:.1}H{:.1}", x + 2.0, end.x - 3.0),
         ThinLine | Moment => format!("M{x:.1} {y:.1}L{:.1} {:.1}", end.x, end.y),
-        Dot => format!("M{x:.1} {y:.1}h0"),
+        Dot | RedDot => format!("M{x:.1} {y:.1}h0"),
         Cross => format!("M{:.1} {:.1}l7 7m0-7l-7 7", x - 3.5, y - 3.5),
         Bar | RedBar => {
             // The outline extends two pixels beyond the path.
@@ -209,7 +230,7 @@ fn draw_legend(legend: &[(Shape, &str)], top: f64) -> (String, f64) {
     let mut svg = String::new();
     let mut cursor = Point { x: 2.0, y: top + LEGEND_ROW_HEIGHT / 2.0 };
     for &(shape, meaning) in legend {
-        let is_point = matches!(shape, Dot | Cross);
+        let is_point = matches!(shape, Dot | RedDot | Cross);
         let sample_width = if is_point { 13.0 } else { 22.0 };
         let width = sample_width + meaning.len() as f64 * SMALL_LETTER_WIDTH;
         if cursor.x + width > WIDTH {
@@ -240,10 +261,10 @@ struct Layout {
 }
 
 impl Layout {
-    fn new(lanes: Vec<String>, events: &[Event]) -> Self {
+    fn new(lanes: Vec<String>, events: &[Event], until: Option<Duration>) -> Self {
         let start = events.iter().map(|event| event.start).min().unwrap();
-        let end = events.iter().map(|event| event.end).max().unwrap();
-        let longest_label = lanes.iter().map(String::len).max().unwrap();
+        let end = events.iter().map(|event| event.end).chain(until).max().unwrap();
+        let longest_label = lanes.iter().map(|lane| lane.trim_end().len()).max().unwrap();
         let has_moments = events.iter().any(|event| event.shape == Moment);
 
         let top = if has_moments { TITLE_HEIGHT + 18.0 } else { TITLE_HEIGHT };
@@ -278,12 +299,17 @@ impl Layout {
         path(event.shape, start, end, self.lane_height * 0.31 - 2.0)
     }
 
-    /// Draws the labels of the lanes and of the moments.
+    /// Draws the labels of the lanes, the events and the moments.
     fn draw_labels(&self, events: &[Event]) -> String {
         let mut svg = String::new();
         for lane in &self.lanes {
             let position = Point { x: self.left - 11.0, y: self.y(lane) + 4.5 };
-            svg += &text("cb-soft", "end", position, lane);
+            svg += &text("cb-soft", "end", position, lane.trim_end());
+        }
+        for event in events {
+            let Some(label) = &event.label else { continue };
+            let position = Point { x: self.x(event.start) - 2.0, y: self.y(&event.lane) - 5.0 };
+            svg += &text("cb-ink", "end", position, label);
         }
         for moment in events.iter().filter(|event| event.shape == Moment) {
             let half_width = moment.lane.len() as f64 * LETTER_WIDTH / 2.0;
@@ -294,13 +320,18 @@ impl Layout {
     }
 }
 
-/// Takes the recorded events, and draws them.
-fn svg(title: &str, legend: &[(Shape, &str)]) -> String {
-    let events = EVENTS.take();
-    let layout = Layout::new(LANES.take(), &events);
+/// Draws events. `until` extends the time axis beyond the last one.
+pub(crate) fn svg(
+    title: &str,
+    legend: &[(Shape, &str)],
+    lanes: Vec<String>,
+    events: &[Event],
+    until: Option<Duration>,
+) -> String {
+    let layout = Layout::new(lanes, events, until);
 
     let mut body = text("cb-ink", "start", Point { x: 2.0, y: 14.0 }, title);
-    body += &layout.draw_labels(&events);
+    body += &layout.draw_labels(events);
     for (shape, attributes) in ATTRIBUTES {
         let of_this_shape = events.iter().filter(|event| event.shape == shape);
         let paths: String = of_this_shape.map(|event| layout.path_of(event)).collect();

@@ -1,0 +1,38 @@
+//! Publishes six messages to two subscribers, of which one cannot keep up.
+//!
+//! `cargo run -p broadcast-hub --example slow_subscriber`
+
+use broadcast_hub::{Hub, Received};
+use std::sync::LazyLock;
+use tokio::task::JoinSet;
+use tokio::time::{Duration, Instant, sleep};
+
+const CAPACITY: usize = 2; // Try 1 to 4.
+
+#[tokio::main]
+async fn main() {
+    let hub = Hub::new(CAPACITY);
+    let mut readers = JoinSet::new();
+    for (name, millis) in [("fast", 10), ("slow", 700)] {
+        let mut subscriber = hub.subscribe();
+        readers.spawn(async move {
+            while let Some(Received { missed, message }) = subscriber.recv().await {
+                log(&format!("{name}: receives #{message} (missed {missed})"));
+                sleep(Duration::from_millis(millis)).await;
+            }
+        });
+    }
+    for message in 1..=6 {
+        log(&format!("author: publishes #{message}"));
+        hub.publish(message);
+        sleep(Duration::from_millis(200)).await;
+    }
+    hub.close();
+    readers.join_all().await;
+}
+
+/// Prints an event, with the time since the first one.
+fn log(event: &str) {
+    static START: LazyLock<Instant> = LazyLock::new(Instant::now);
+    println!("{:.1} s  {event}", START.elapsed().as_secs_f64());
+}
