@@ -163,7 +163,7 @@ pub(crate) async fn chaos_loses_and_reorders_nothing(source: &impl Source) {
 
 /// Returns the last finished number of each key. Panics if a message started before all earlier
 /// ones of its key had finished at least once.
-fn done_in_order(journal: &[String]) -> HashMap<usize, u32> {
+pub(crate) fn done_in_order(journal: &[String]) -> HashMap<usize, u32> {
     let mut done = HashMap::new();
     for line in journal {
         let [event, key, number] = line.split(' ').collect::<Vec<_>>()[..] else { continue };

@@ -10,6 +10,7 @@ use test_support::{Process, wait_until};
 /// A command that outlives its consumer records nothing, so only redelivery can finish its message.
 const SCRIPT: &str = r#"
     read -r body
+    if [ -e "hold $KEY $body" ]; then echo $PPID >holder; fi
     echo "start $KEY $body" >>journal
     while [ -e "hold $KEY $body" ] && kill -0 $PPID 2>/dev/null; do sleep 0.1; done
     if [ -e "fail $KEY $body" ]; then exit 3; fi
@@ -68,6 +69,12 @@ impl Folder {
 
     pub(crate) fn clear(&self, flag: &str) {
         fs::remove_file(self.0.path().join(flag)).unwrap();
+    }
+
+    /// Returns the process ID of the last consumer that started a held message.
+    #[cfg(feature = "kafka")]
+    pub(crate) fn holder(&self) -> u32 {
+        fs::read_to_string(self.0.path().join("holder")).unwrap().trim().parse().unwrap()
     }
 
     pub(crate) fn journal(&self) -> Vec<String> {

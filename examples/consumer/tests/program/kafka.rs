@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer as _};
 use rdkafka::mocking::MockCluster;
-use rdkafka::producer::{BaseProducer, BaseRecord, DefaultProducerContext, Producer as _};
+use rdkafka::producer::{BaseRecord, DefaultProducerContext, Producer as _, ThreadedProducer};
 use rdkafka::{ClientConfig, Message as _, Offset, TopicPartitionList};
 use test_support::{Process, sleep, wait_until};
 
@@ -15,17 +15,19 @@ use crate::guarantees::{self, GRACE, test_guarantees};
 use crate::harness::{Folder, Source};
 
 const TIMEOUT: Duration = Duration::from_mins(2);
+/// The number of partitions of a new topic, on the mock cluster and in `broker/run.sh`.
+pub(crate) const PARTITIONS: usize = 4;
 
-test_guarantees!(one_partition, Some(Topic::create(Some(0))));
+test_guarantees!(one_partition, Some(Topic::create(Some(0)).await));
 
 #[tokio::test(flavor = "multi_thread")]
 async fn chaos_with_several_partitions_loses_and_reorders_nothing() {
-    guarantees::chaos_loses_and_reorders_nothing(&Topic::create(None)).await;
+    guarantees::chaos_loses_and_reorders_nothing(&Topic::create(None).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rebalance_waits_for_running_commands_and_skips_no_record() {
-    let topic = Topic::create(Some(0));
+    let topic = Topic::create(Some(0)).await;
     let folder = Folder::new();
     folder.set("hold alice 1");
     topic.publish_all(&["alice 1", "alice 2", "bob 1"]).await;
@@ -44,11 +46,15 @@ async fn a_rebalance_waits_for_running_commands_and_skips_no_record() {
     topic.publish("alice 3").await;
     folder.wait_for("done alice 3").await;
     assert_eq!(folder.count("done alice 2"), 1);
+    // The mock refuses commits during a rebalance.
+    if topic.cluster.is_none() {
+        assert_eq!(folder.count("start alice 1"), 1, "it was not committed before the handover");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shutdown_commits_finished_records_without_waiting_for_the_slowest() {
-    let topic = Topic::create(Some(0));
+    let topic = Topic::create(Some(0)).await;
     let folder = Folder::new();
     folder.set("hold alice 1");
     folder.set("hold bob 1");
@@ -59,7 +65,7 @@ async fn a_shutdown_commits_finished_records_without_waiting_for_the_slowest() {
     consumer.wait_for_log("running commands").await;
 
     folder.clear("hold alice 1");
-    let is_committed = async || topic.committed_offset() == Offset::Offset(1);
+    let is_committed = async || topic.committed_offsets().is_some_and(|offsets| offsets[0] == 1);
     wait_until("alice's record is committed", is_committed).await;
     folder.clear("hold bob 1");
     assert!(consumer.process.exit_status().success(), "the slowest command timed out first");
@@ -67,7 +73,7 @@ async fn a_shutdown_commits_finished_records_without_waiting_for_the_slowest() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_consumer_outlives_an_outage_of_the_broker() {
-    let mut topic = Topic::on_mock_cluster(Some(0));
+    let topic = Topic::on_mock_cluster(Some(0)).await;
     let folder = Folder::new();
     topic.publish("alice 1").await;
     let consumer = folder.start(&topic, &[]);
@@ -78,8 +84,6 @@ async fn the_consumer_outlives_an_outage_of_the_broker() {
     // It notices that its session has ended, although its log is flooded with errors.
     consumer.wait_for_log("giving up").await;
     cluster.broker_up(1).unwrap();
-    // The old producer would first work through its backlog of errors, which takes a minute.
-    topic.producer = connect_producer(&topic.brokers);
     topic.publish("alice 2").await;
     folder.wait_for("done alice 2").await;
 }
@@ -97,7 +101,7 @@ async fn the_demonstration_needs_no_broker() {
 /// The common mistake: each worker commits the offset of its own record.
 #[tokio::test(flavor = "multi_thread")]
 async fn committing_a_later_offset_loses_an_unfinished_record_in_a_crash() {
-    let topic = Topic::create(Some(0));
+    let topic = Topic::create(Some(0)).await;
     topic.publish_all(&["alice 1", "bob 1"]).await;
     let mistaken: BaseConsumer = ClientConfig::new()
         .set("bootstrap.servers", &topic.brokers)
@@ -127,45 +131,71 @@ async fn committing_a_later_offset_loses_an_unfinished_record_in_a_crash() {
 }
 
 /// A topic, and a consumer group with the same name.
-struct Topic {
+pub(crate) struct Topic {
     name: String,
     brokers: String,
     /// The partition for all records. With `None`, it depends on the key.
     partition: Option<i32>,
-    producer: BaseProducer,
+    producer: ThreadedProducer<DefaultProducerContext>,
+    /// Reads the group's offsets without joining it.
+    observer: BaseConsumer,
     cluster: Option<MockCluster<'static, DefaultProducerContext>>,
 }
 
 impl Topic {
-    fn create(partition: Option<i32>) -> Self {
+    async fn create(partition: Option<i32>) -> Self {
         match env::var("KAFKA_URL") {
-            Ok(brokers) => Self::on_brokers(brokers, partition),
-            Err(_) => Self::on_mock_cluster(partition),
+            Ok(brokers) => Self::on_brokers(brokers, partition).await,
+            Err(_) => Self::on_mock_cluster(partition).await,
         }
     }
 
-    fn on_mock_cluster(partition: Option<i32>) -> Self {
+    async fn on_mock_cluster(partition: Option<i32>) -> Self {
         let cluster = MockCluster::new(1).unwrap();
-        let topic = Self::on_brokers(cluster.bootstrap_servers(), partition);
+        let topic = Self::on_brokers(cluster.bootstrap_servers(), partition).await;
         Self { cluster: Some(cluster), ..topic }
     }
 
-    fn on_brokers(brokers: String, partition: Option<i32>) -> Self {
+    pub(crate) async fn on_brokers(brokers: String, partition: Option<i32>) -> Self {
         let name = format!("consumer-test-{:x}", fastrand::u64(..));
-        let producer = connect_producer(&brokers);
-        // Asking for the topic creates it.
-        producer.client().fetch_metadata(Some(&name), TIMEOUT).unwrap();
-        Self { name, brokers, partition, producer, cluster: None }
+        let mut config = ClientConfig::new();
+        config.set("bootstrap.servers", &brokers).set("reconnect.backoff.max.ms", "1000");
+        let observer = config.clone().set("group.id", &name).create().unwrap();
+        let producer: ThreadedProducer<_> =
+            config.set("enable.idempotence", "true").create().unwrap();
+
+        // Asking for the topic creates it, but a real broker answers before it has done so.
+        wait_until("the topic exists", async || {
+            let metadata = producer.client().fetch_metadata(Some(&name), TIMEOUT);
+            metadata.is_ok_and(|metadata| metadata.topics()[0].error().is_none())
+        })
+        .await;
+        Self { name, brokers, partition, producer, observer, cluster: None }
     }
 
-    /// Returns the group's offset in partition 0.
-    fn committed_offset(&self) -> Offset {
-        let mut config = ClientConfig::new();
-        config.set("bootstrap.servers", &self.brokers).set("group.id", &self.name);
-        let observer: BaseConsumer = config.create().unwrap();
+    /// Publishes a message such as "alice 1", without waiting for the broker.
+    pub(crate) fn send(&self, message: &str, partition: Option<i32>) {
+        let (key, body) = message.split_once(' ').unwrap();
+        let mut record = BaseRecord::to(&self.name).payload(body);
+        record.key = Some(key).filter(|key| !key.is_empty());
+        record.partition = partition;
+        self.producer.send(record).unwrap();
+    }
+
+    pub(crate) fn flush(&self) {
+        self.producer.flush(TIMEOUT).unwrap();
+    }
+
+    /// Returns the group's offset in each partition, or `None` if the broker does not answer.
+    pub(crate) fn committed_offsets(&self) -> Option<Vec<usize>> {
         let mut partitions = TopicPartitionList::new();
-        partitions.add_partition(&self.name, 0);
-        observer.committed_offsets(partitions, TIMEOUT).unwrap().elements()[0].offset()
+        partitions.add_partition_range(&self.name, 0, (PARTITIONS - 1).try_into().unwrap());
+        let committed = self.observer.committed_offsets(partitions, Duration::from_secs(2)).ok()?;
+        let offsets = committed.elements().into_iter().map(|partition| match partition.offset() {
+            Offset::Offset(offset) => offset.try_into().unwrap(),
+            _nothing_committed => 0,
+        });
+        Some(offsets.collect())
     }
 }
 
@@ -175,16 +205,7 @@ impl Source for Topic {
     }
 
     async fn publish(&self, message: &str) {
-        let (key, body) = message.split_once(' ').unwrap();
-        let mut record = BaseRecord::to(&self.name).payload(body);
-        record.key = Some(key).filter(|key| !key.is_empty());
-        record.partition = self.partition;
-        self.producer.send(record).unwrap();
-        self.producer.flush(TIMEOUT).unwrap();
+        self.send(message, self.partition);
+        self.flush();
     }
-}
-
-fn connect_producer(brokers: &str) -> BaseProducer {
-    let mut config = ClientConfig::new();
-    config.set("bootstrap.servers", brokers).set("enable.idempotence", "true").create().unwrap()
 }

@@ -4,9 +4,11 @@ mod guarantees;
 mod harness;
 #[cfg(feature = "kafka")]
 mod kafka;
+#[cfg(feature = "kafka")]
+mod kafka_chaos;
 mod rabbit;
 
-/// Makes the test report say that the module `kafka` was left out.
+/// Makes the test report say that the tests of Kafka were left out.
 #[cfg(not(feature = "kafka"))]
 #[test]
 #[ignore = "compiles a large C library, so `.ci/nightly kafka` runs it"]
