@@ -365,7 +365,8 @@ impl<C: Clone> Node<C> {
 
         replica.attempt += 1;
         replica.sent = self.log.len();
-        let prefix_len = retry_from.max(replica.acked).min(self.log.len());
+        // This may be less than it has acknowledged, if it has restarted and lost its log.
+        let prefix_len = retry_from.min(self.log.len());
         self.outbox.push((from, replica.append_message(self.epoch, &self.log, prefix_len)));
     }
 

@@ -199,6 +199,19 @@ fn a_replica_that_joins_late_receives_the_whole_log() {
     assert_eq!(cluster.node(1).ack_count(3), 3);
 }
 
+/// It should have taken a new ID, but that mistake must not flood the network with rejections.
+#[test]
+fn a_replica_that_restarts_with_its_old_id_catches_up() {
+    let mut cluster = Cluster::new();
+    cluster.node(1).write("a").unwrap();
+    cluster.deliver_all();
+
+    cluster.nodes.insert(2, Node::new(2));
+    cluster.node(1).write("b").unwrap();
+    cluster.deliver_all();
+    assert_eq!(cluster.commands(2), ["a", "b"]);
+}
+
 #[test]
 fn a_replica_accepts_nothing_from_an_old_primary() {
     let mut cluster = Cluster::new();
