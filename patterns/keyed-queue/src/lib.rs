@@ -8,7 +8,7 @@
 //!
 //! #[tokio::main]
 //! async fn main() {
-//!     let queue = KeyedQueue::new(Limits { total: 1000, per_key: 100 });
+//!     let queue = KeyedQueue::new(Limits { total: 10_000, per_key: 10_000 });
 //!     queue.push("alice", "open account").await.unwrap();
 //!     queue.push("alice", "deposit 100").await.unwrap();
 //!     queue.push("bob", "open account").await.unwrap();

@@ -1,0 +1,73 @@
+//! Turns the first example on some pages into a module each, and edits a fault into it.
+//!
+//! `tests/faults.rs` includes the result, so it tests the very code that a reader pastes.
+
+use std::path::Path;
+use std::{env, fs};
+
+fn main() {
+    let modules = [
+        Example::of("patterns/actor").insert_after("fn save(_total: u64) {", HANG),
+        Example::of("patterns/single-flight").insert_after("-> String {", HANG),
+        Example::of("election/lease")
+            .insert_after("fn import_orders() {", HANG)
+            .replace("async fn import_orders_forever", "pub async fn import_orders_forever"),
+        Example::of("patterns/keyed-queue")
+            .insert_after("event: &str) {", HANG)
+            .repeat(r#"queue.push("alice", "deposit 100").await.unwrap();"#),
+        Example::of("patterns/pub-sub").repeat(r#"orders.publish("orders/eu", "3 apples");"#),
+        Example::of("patterns/event-log")
+            .insert_after("fn main(", "path: &std::path::Path")
+            .replace(r#"":memory:""#, "path"),
+        Example::of("patterns/shutdown")
+            .replace("signal()", "tokio::time::sleep(Duration::from_secs(90))"),
+    ];
+
+    let code = modules.map(Example::into_module).concat();
+    let folder = env::var_os("OUT_DIR").unwrap();
+    fs::write(Path::new(&folder).join("examples.rs"), code).unwrap();
+}
+
+const HANG: &str = "crate::hang_once().await;";
+
+struct Example {
+    recipe: &'static str,
+    code: String,
+}
+
+impl Example {
+    fn of(recipe: &'static str) -> Self {
+        let file = format!("../../../{recipe}/README.md");
+        println!("cargo::rerun-if-changed={file}");
+        let page = fs::read_to_string(file).unwrap();
+        let block = page.split("```").find(|block| block.starts_with("rust")).unwrap();
+        let (_language, code) = block.split_once('\n').unwrap();
+        Self { recipe, code: code.to_owned() }
+    }
+
+    /// If the page has changed, only the tests fail to compile, and not the whole workspace.
+    fn replace(mut self, old: &str, new: &str) -> Self {
+        if self.code.contains(old) {
+            self.code = self.code.replace(old, new);
+        } else {
+            let message = format!("build.rs expects `{old}` on the page of {}", self.recipe);
+            self.code += &format!("compile_error!({message:?});");
+        }
+        self
+    }
+
+    fn insert_after(self, text: &str, addition: &str) -> Self {
+        self.replace(text, &format!("{text}{addition}"))
+    }
+
+    fn repeat(self, statement: &str) -> Self {
+        self.replace(statement, &format!("for _ in 0..crate::BURST {{ {statement} }}"))
+    }
+
+    /// Makes the example's `main` public, and leaves it to the test to start a runtime.
+    fn into_module(self) -> String {
+        let (_group, name) = self.recipe.split_once('/').unwrap();
+        let code = self.code.replace("#[tokio::main]", "pub").replace("\nfn main", "\npub fn main");
+        format!("pub mod {} {{\n{code}}}\n", name.replace('-', "_"))
+    }
+}
