@@ -4,8 +4,9 @@
 //! is let through as a probe, and its result closes the circuit or opens it again.
 //!
 //! The failure rate is the number of failures divided by the number of calls in a sliding window of
-//! time, as in resilience4j and Hystrix. Results are added up in buckets that each cover a tenth of
-//! the window, so a busy service needs no more memory than a quiet one.
+//! time. Results are added up in buckets that each cover a tenth of the window, so a busy service
+//! needs no more memory than a quiet one. A quiet service has too few results for a rate, so a
+//! streak of failures opens the circuit too.
 //!
 //! Calls overlap, so a result can be out of date when it arrives. Each call therefore remembers how
 //! often the state had changed when it started.
@@ -21,6 +22,8 @@ use tokio::time::{Instant, timeout};
 
 /// The number of steps in which the window slides.
 const BUCKETS: u32 = 10;
+/// The number of failures in a row that open the circuit, whatever the failure rate is.
+const MAX_STREAK: u64 = 10;
 
 /// Stops calling a service that keeps failing. Clones share the same circuit.
 #[derive(Clone, Debug)]
@@ -39,9 +42,9 @@ pub struct Policy {
     /// A call counts from the moment that it finishes, for nine to ten tenths of this time. The
     /// window starts empty whenever the circuit closes.
     pub window: Duration,
-    /// The circuit stays closed while the window holds fewer calls than this, even if all failed.
+    /// The failure rate is ignored while the window holds fewer calls than this.
     ///
-    /// Make `window` long enough for this many calls, also when each of them takes `call_timeout`.
+    /// Ten failures in a row still open the circuit, if they span at least a tenth of `window`.
     pub min_calls: u32,
     /// How long a call may take before it is cancelled and counted as a failure.
     ///
@@ -55,8 +58,8 @@ pub struct Policy {
 }
 
 impl Default for Policy {
-    /// Opens at 50 percent failures among at least 20 calls in the last 10 seconds. The call
-    /// timeout is 5 seconds and the cooldown 10.
+    /// Opens at 50 percent failures among at least 20 calls in the last 10 seconds, or after ten
+    /// failures in a row. The call timeout is 5 seconds and the cooldown 10.
     fn default() -> Self {
         Self {
             failure_percent: 50,
@@ -134,10 +137,11 @@ impl CircuitBreaker {
         consume_budget().await;
 
         let generation = self.circuit.lock().admit(self.policy.cooldown).ok_or(CallError::Open)?;
+        let start = Instant::now();
         let result = timeout(self.policy.call_timeout, future).await;
 
         let failed = result.as_ref().map_or(true, is_failure);
-        self.circuit.lock().record(generation, failed, &self.policy);
+        self.circuit.lock().record(generation, start, failed, &self.policy);
         result.map_err(|_| CallError::TimedOut)
     }
 
@@ -174,6 +178,7 @@ enum Phase {
 #[derive(Debug, Default)]
 struct Window {
     buckets: Vec<Bucket>,
+    streak: Streak,
 }
 
 /// The calls that finished within a tenth of the window from `start`.
@@ -181,6 +186,14 @@ struct Window {
 struct Bucket {
     start: Instant,
     calls: u64,
+    failures: u64,
+}
+
+/// The failed calls that started after the last success, however long ago that was.
+#[derive(Debug, Default)]
+struct Streak {
+    last_success: Option<Instant>,
+    first_failure: Option<Instant>,
     failures: u64,
 }
 
@@ -200,8 +213,8 @@ impl Circuit {
         Some(self.generation)
     }
 
-    /// Records the result of a call that was admitted in `generation`.
-    fn record(&mut self, generation: u64, failed: bool, policy: &Policy) {
+    /// Records the result of a call that was admitted in `generation`, at the time `start`.
+    fn record(&mut self, generation: u64, start: Instant, failed: bool, policy: &Policy) {
         // A call from before the last state change says nothing about how the service is doing.
         if generation != self.generation {
             return;
@@ -210,8 +223,9 @@ impl Circuit {
         match &mut self.phase {
             Phase::Closed(window) => {
                 window.add(failed, policy.window);
+                window.streak.add(start, failed);
                 // A success can open the circuit too, if it is the call that reaches `min_calls`.
-                if window.has_too_many_failures(policy) {
+                if window.has_too_many_failures(policy) || window.streak.is_too_long(policy) {
                     self.enter(Phase::Open { since: Instant::now() });
                 }
             }
@@ -262,5 +276,24 @@ impl Window {
         let failures: u64 = self.buckets.iter().map(|bucket| bucket.failures).sum();
         calls >= u64::from(policy.min_calls)
             && 100 * failures >= u64::from(policy.failure_percent) * calls
+    }
+}
+
+impl Streak {
+    /// Adds the result of a call that began at `start`.
+    fn add(&mut self, start: Instant, failed: bool) {
+        if !failed {
+            *self = Self { last_success: Some(Instant::now()), ..Self::default() };
+        } else if self.last_success.is_none_or(|success| success <= start) {
+            // Older calls are left out, because the few timeouts of a burst all arrive at its end.
+            self.first_failure.get_or_insert_with(Instant::now);
+            self.failures += 1;
+        }
+    }
+
+    /// A streak must also last a while, because a busy service can fail ten calls in an instant.
+    fn is_too_long(&self, policy: &Policy) -> bool {
+        self.failures >= MAX_STREAK
+            && self.first_failure.is_some_and(|first| first.elapsed() >= policy.window / BUCKETS)
     }
 }

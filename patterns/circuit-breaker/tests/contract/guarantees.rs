@@ -11,7 +11,6 @@ use std::future::ready;
 use std::time::Duration;
 
 use circuit_breaker::{CallError, CircuitBreaker, Policy, State};
-use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 use tokio_test::{assert_pending, task::spawn};
 
@@ -116,17 +115,13 @@ async fn a_slow_call_is_cancelled_at_the_timeout() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_burst_of_failures_opens_the_circuit_only_if_the_window_has_no_successes() {
-    let breaker = CircuitBreaker::new(Policy { window: SECOND, ..POLICY });
-    let burst = || join_all((0..100).map(|_| call(&breaker, Down, SECOND / 100)));
-    for _ in 0..100 {
-        call(&breaker, Up, SECOND / 100).await.unwrap();
+async fn ten_failures_in_a_row_open_the_circuit_however_far_apart_they_are() {
+    let breaker = CircuitBreaker::new(Policy::default());
+    for health in [Down; 9].into_iter().chain([Up]).chain([Down; 10]) {
+        assert_eq!(breaker.state(), State::Closed);
+        sleep(Duration::from_hours(1)).await;
+        call(&breaker, health, SECOND).await.unwrap();
     }
-    burst().await;
-    assert_eq!(breaker.state(), State::Closed);
-
-    sleep(Duration::from_hours(1)).await;
-    burst().await;
     assert_eq!(breaker.state(), State::Open);
 }
 

@@ -1,181 +1,197 @@
-//! Tests of when the circuit opens under realistic traffic, and of where it does not.
+//! A table of traffic and faults, which says when the default policy should open the circuit.
 //!
-//! The clock is paused. In `Traffic`, calls arrive at a fixed rate, whether or not the earlier ones
-//! have finished.
+//! In each row the service is healthy at first, and then has a fault. A success takes 20 ms, and a
+//! failure 1 ms, on a paused clock. Each test lists the rows that the rule is known to get wrong.
+//! If those change, update the recipe's page.
 
 use std::future::pending;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::time::Duration;
 
 use circuit_breaker::{CircuitBreaker, Policy, State};
-use futures_util::future::join_all;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
+
+use self::Fault::{Blip, Fail, Hang, Stall};
+use self::Traffic::{Batch, Bursts, PerSecond, Waves, Workers};
 
 const SECOND: Duration = Duration::from_secs(1);
-const MINUTE: Duration = Duration::from_mins(1);
 
-/// The time between two calls to a busy service, which makes 200 calls per second.
-const BUSY: Duration = Duration::from_millis(5);
-/// The time between two calls to a quiet service.
-const QUIET: Duration = MINUTE;
-
-/// How the service behaves. The calls that it does not name succeed at once.
-#[derive(Clone, Copy, Debug)]
-enum Service {
-    Healthy,
-    Fails { percent: u32 },
-    Hangs { percent: u32 },
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Traffic {
+    /// Calls start at this rate, whether or not the earlier ones have finished.
+    PerSecond(f64),
+    /// Each of these workers makes one call after another.
+    Workers(u32),
+    /// This many calls start at once, every 30 seconds.
+    Bursts(u32),
+    /// This many calls start within two seconds, every 30 seconds.
+    Waves(u32),
+    /// After a healthy period at 1,000 calls per second, one worker makes this many calls.
+    Batch(u32),
 }
 
-struct Traffic {
-    breaker: CircuitBreaker,
-    interval: Duration,
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Fault {
+    /// This percentage of the calls fail, at random.
+    Fail(u32),
+    /// This percentage of the calls never get a response.
+    Hang(u32),
+    /// All calls fail for this many milliseconds.
+    Blip(u128),
+    /// The calls that start within this many milliseconds never get a response.
+    Stall(u128),
 }
 
-impl Traffic {
-    fn new(interval: Duration) -> Self {
-        Self::with_policy(interval, Policy::default())
+#[test]
+fn an_outage_opens_the_circuit_within_15_seconds_or_30_failures() {
+    let mut table = Table::expecting(|outcome| match outcome {
+        Outcome::Opened { after, failures } => after <= SECOND * 15 || failures < 30,
+        Outcome::StayedClosed => false,
+    });
+    table.check(&[0.1, 1.0, 10.0, 1000.0].map(PerSecond), &[Fail(100), Hang(100)]);
+    table.check(&[1.0, 200.0].map(PerSecond), &[Hang(99), Hang(70), Fail(70)]);
+    table.check(&[1, 8, 64].map(Workers), &[Fail(100), Hang(100)]);
+    table.check(&[5, 1000].map(Bursts), &[Fail(97), Hang(97)]);
+    table.check(&[Batch(2000), Waves(1000)], &[Fail(100), Hang(100)]);
+    // The rule was not tuned on these rows.
+    table.check(&[PerSecond(0.02)], &[Hang(100)]);
+    table.check(&[PerSecond(3.0)], &[Fail(90)]);
+    table.check(&[Workers(4)], &[Hang(90)]);
+    table.check(&[Bursts(15)], &[Hang(100)]);
+    table.check(&[Waves(50)], &[Fail(80)]);
+
+    // With few calls, a rule that noticed these quickly would also open by chance at 20 percent.
+    assert_eq!(table.wrong, [(PerSecond(1.0), Hang(70)), (PerSecond(1.0), Fail(70))]);
+}
+
+#[test]
+fn occasional_failures_and_short_outages_leave_the_circuit_closed() {
+    let mut table = Table::expecting(|outcome| matches!(outcome, Outcome::StayedClosed));
+    table.check(&[0.1, 1.0, 10.0, 1000.0].map(PerSecond), &[Fail(1), Fail(20), Hang(10)]);
+    table.check(&[1.0, 200.0, 1000.0].map(PerSecond), &[Blip(100), Blip(500)]);
+    table.check(&[1, 64].map(Workers), &[Fail(10), Hang(1), Blip(100), Stall(100)]);
+    table.check(&[Bursts(1000), Waves(1000)], &[Hang(2), Fail(3)]);
+    table.check(&[PerSecond(200.0)], &[Blip(2000)]);
+    // The rule was not tuned on these rows.
+    table.check(&[PerSecond(2.5)], &[Fail(15)]);
+    table.check(&[PerSecond(50.0)], &[Stall(3000)]);
+    table.check(&[Workers(16)], &[Hang(5)]);
+    table.check(&[Workers(4)], &[Blip(800)]);
+    table.check(&[Bursts(100)], &[Fail(10)]);
+
+    let known = [
+        // Failures are faster than successes, so the first 30 results are all failures.
+        (Bursts(1000), Fail(3)),
+        // This looks the same as a batch that fails for two seconds, which must open the circuit.
+        (PerSecond(200.0), Blip(2000)),
+        // Workers make more calls when those fail fast, so the failures outnumber the successes.
+        (Workers(4), Blip(800)),
+        // As in the larger burst, the failures come first.
+        (Bursts(100), Fail(10)),
+    ];
+    assert_eq!(table.wrong, known);
+}
+
+enum Outcome {
+    Opened { after: Duration, failures: u32 },
+    StayedClosed,
+}
+
+struct Table {
+    is_right: fn(Outcome) -> bool,
+    wrong: Vec<(Traffic, Fault)>,
+}
+
+impl Table {
+    fn expecting(is_right: fn(Outcome) -> bool) -> Self {
+        Self { is_right, wrong: Vec::new() }
     }
 
-    fn with_policy(interval: Duration, policy: Policy) -> Self {
-        fastrand::seed(7);
-        Self { breaker: CircuitBreaker::new(policy), interval }
-    }
-
-    /// Makes calls for `duration`, or until the circuit is open. Returns whether it is.
-    async fn opens_within(&self, duration: Duration, service: Service) -> bool {
-        let start = Instant::now();
-        while start.elapsed() < duration && self.breaker.state() != State::Open {
-            let breaker = self.breaker.clone();
-            tokio::spawn(async move { breaker.call(respond(service), Result::is_err).await });
-            sleep(self.interval).await;
-        }
-        self.breaker.state() == State::Open
-    }
-}
-
-async fn respond(service: Service) -> Result<(), ()> {
-    let draw = fastrand::u32(..100);
-    match service {
-        Service::Fails { percent } if draw < percent => Err(()),
-        Service::Hangs { percent } if draw < percent => pending().await,
-        _ => Ok(()),
-    }
-}
-
-/// The few successes arrive at once, and the failures only after the call timeout.
-#[tokio::test(start_paused = true)]
-async fn a_service_that_mostly_hangs_opens_the_circuit() {
-    for interval in [SECOND / 4, BUSY * 4, BUSY] {
-        for percent in [99, 95, 70] {
-            let traffic = Traffic::new(interval);
-            let has_opened = traffic.opens_within(SECOND * 30, Service::Hangs { percent }).await;
-            assert!(has_opened, "{percent}% hang, with a call every {interval:?}");
-        }
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_service_that_fails_one_call_in_ten_does_not_open_the_circuit() {
-    for interval in [SECOND / 4, BUSY * 4, BUSY] {
-        for service in [Service::Fails { percent: 10 }, Service::Hangs { percent: 10 }] {
-            let has_opened = Traffic::new(interval).opens_within(interval * 3_000, service).await;
-            assert!(!has_opened, "{service:?}, with a call every {interval:?}");
-        }
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn an_outage_of_a_busy_service_opens_the_circuit_after_half_a_window() {
-    let traffic = Traffic::new(BUSY);
-    assert!(!traffic.opens_within(SECOND * 30, Service::Healthy).await);
-
-    let down = Service::Fails { percent: 100 };
-    assert!(!traffic.opens_within(SECOND * 4, down).await, "a short outage opened it");
-    assert!(traffic.opens_within(SECOND * 2, down).await, "the healthy past hides the outage");
-}
-
-#[tokio::test(start_paused = true)]
-async fn an_outage_of_a_quiet_service_opens_the_circuit_only_with_a_longer_window() {
-    let down = Service::Fails { percent: 100 };
-    for interval in [SECOND, QUIET] {
-        assert!(!Traffic::new(interval).opens_within(interval * 100, down).await);
-    }
-
-    let policy = Policy { window: MINUTE * 10, min_calls: 5, ..Policy::default() };
-    let traffic = Traffic::with_policy(QUIET, policy);
-    assert!(!traffic.opens_within(QUIET * 100, Service::Healthy).await);
-    assert!(!traffic.opens_within(QUIET * 4, down).await);
-    assert!(traffic.opens_within(QUIET, down).await);
-}
-
-/// Workers that all wait for the same timeout finish their calls in bursts, with nothing between.
-/// They are so few that the circuit opens only when the successes have left the window.
-#[tokio::test(start_paused = true)]
-async fn workers_that_time_out_together_open_the_circuit_after_one_window() {
-    for workers in [10, 64] {
-        let opened_after = hang_workers(workers, Policy::default()).await;
-        assert_eq!(opened_after, Some(SECOND * 10), "{workers} workers");
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn fewer_than_ten_workers_that_time_out_open_the_circuit_only_with_a_longer_window() {
-    assert_eq!(hang_workers(9, Policy::default()).await, None);
-
-    let policy = Policy { window: MINUTE, min_calls: 10, ..Policy::default() };
-    assert!(hang_workers(1, policy).await.is_some_and(|opened_after| opened_after <= MINUTE));
-}
-
-/// Lets a busy service hang from one moment to the next, while each worker makes one call at a
-/// time. Returns how long the circuit took to open, or `None` if it is closed after ten minutes.
-async fn hang_workers(workers: u32, policy: Policy) -> Option<Duration> {
-    let traffic = Traffic::with_policy(BUSY, policy);
-    assert!(!traffic.opens_within(policy.window * 2, Service::Healthy).await);
-
-    let start = Instant::now();
-    let hang = || traffic.breaker.call(pending::<()>(), |()| false);
-    while start.elapsed() < MINUTE * 10 {
-        join_all((0..workers).map(|_| hang())).await;
-        if traffic.breaker.state() == State::Open {
-            return Some(start.elapsed());
+    /// Runs one row for each combination of traffic and fault.
+    fn check(&mut self, traffics: &[Traffic], faults: &[Fault]) {
+        for &traffic in traffics {
+            // With few calls, chance matters, so such a row must be right for ten seeds.
+            let seeds = if matches!(traffic, PerSecond(..=3.0) | Bursts(..=100)) { 10 } else { 1 };
+            for &fault in faults {
+                let is_right = (0..seeds).map(|seed| run(traffic, fault, seed)).all(self.is_right);
+                if !is_right {
+                    self.wrong.push((traffic, fault));
+                }
+            }
         }
     }
-    None
 }
 
-/// A periodic job makes 1,000 calls at once, of which 30 succeed quickly and the others fail later.
-#[tokio::test(start_paused = true)]
-async fn a_burst_that_mostly_fails_opens_the_circuit_although_its_first_results_are_good() {
-    for latency in [SECOND / 5, SECOND * 3] {
-        let breaker = CircuitBreaker::new(Policy::default());
-        burst(&breaker, Ok(()), Ok(()), latency).await;
-        sleep(SECOND * 30).await;
-
-        burst(&breaker, Ok(()), Err(()), latency).await;
-        assert_eq!(breaker.state(), State::Open, "the failures take {latency:?}");
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_burst_whose_few_failures_come_first_opens_the_circuit_unless_min_calls_is_higher() {
-    for (min_calls, expected) in [(20, State::Open), (100, State::Closed)] {
-        let breaker = CircuitBreaker::new(Policy { min_calls, ..Policy::default() });
-        burst(&breaker, Err(()), Ok(()), SECOND).await;
-        assert_eq!(breaker.state(), expected);
-    }
-}
-
-/// Makes 1,000 calls at once. 30 return `early` after 20 ms, and the others `late` after `latency`.
-async fn burst(
-    breaker: &CircuitBreaker,
-    early: Result<(), ()>,
-    late: Result<(), ()>,
-    latency: Duration,
-) {
-    let service = async |number| {
-        let is_early = number < 30;
-        sleep(if is_early { SECOND / 50 } else { latency }).await;
-        if is_early { early } else { late }
+#[tokio::main(flavor = "current_thread", start_paused = true)]
+async fn run(traffic: Traffic, fault: Fault, seed: u64) -> Outcome {
+    fastrand::seed(seed);
+    // Heavy traffic gets less time, to keep the test fast.
+    let (healthy_time, faulty_time) = match traffic {
+        PerSecond(..=3.0) | Bursts(..=100) => (SECOND * 30, SECOND * 600),
+        PerSecond(..=10.0) | Bursts(_) | Waves(_) => (SECOND * 30, SECOND * 120),
+        Workers(..=8) | Batch(_) => (SECOND * 10, SECOND * 120),
+        _ => (SECOND * 10, SECOND * 15),
     };
-    join_all((0..1_000).map(|number| breaker.call(service(number), Result::is_err))).await;
+    let breaker = CircuitBreaker::new(Policy::default());
+    let mut states = breaker.subscribe();
+    let fault_at = Instant::now() + healthy_time;
+    let service = Arc::new(Service { breaker, fault, fault_at, failures: AtomicU32::new(0) });
+    tokio::spawn(Arc::clone(&service).send_traffic(traffic));
+
+    timeout(healthy_time, states.changed()).await.expect_err("it opened without a fault");
+    let Ok(_) = timeout(faulty_time, states.changed()).await else { return Outcome::StayedClosed };
+    Outcome::Opened { after: fault_at.elapsed(), failures: service.failures.load(Relaxed) }
+}
+
+struct Service {
+    breaker: CircuitBreaker,
+    fault: Fault,
+    fault_at: Instant,
+    /// The number of calls that failed before the circuit opened.
+    failures: AtomicU32,
+}
+
+impl Service {
+    async fn send_traffic(self: Arc<Self>, traffic: Traffic) {
+        for round in 1..u32::MAX {
+            let (workers, calls, pause) = match traffic {
+                PerSecond(rate) => (1, 1, SECOND.div_f64(rate)),
+                Workers(workers) => (workers, u32::MAX, Duration::MAX),
+                Bursts(size) => (size, 1, SECOND * 30),
+                Waves(size) if round.is_multiple_of(size) => (1, 1, SECOND * 28),
+                Waves(size) => (1, 1, SECOND * 2 / size),
+                Batch(_) if Instant::now() < self.fault_at => (1, 1, SECOND / 1000),
+                Batch(size) => (1, size, Duration::MAX),
+            };
+            for _ in 0..workers {
+                tokio::spawn(Arc::clone(&self).work(calls));
+            }
+            sleep(pause).await;
+        }
+    }
+
+    /// Makes one call after another, until the circuit opens.
+    async fn work(self: Arc<Self>, calls: u32) {
+        for _ in 0..calls {
+            let result = self.breaker.call(self.respond(), Result::is_err).await;
+            if self.breaker.state() != State::Closed {
+                return;
+            }
+            self.failures.fetch_add(u32::from(result != Ok(Ok(()))), Relaxed);
+        }
+    }
+
+    async fn respond(&self) -> Result<(), ()> {
+        let is_affected = match self.fault {
+            _ if Instant::now() < self.fault_at => false,
+            Fail(percent) | Hang(percent) => fastrand::u32(..100) < percent,
+            Blip(millis) | Stall(millis) => self.fault_at.elapsed().as_millis() < millis,
+        };
+        if is_affected && matches!(self.fault, Hang(_) | Stall(_)) {
+            return pending().await;
+        }
+        sleep(Duration::from_millis(if is_affected { 1 } else { 20 })).await;
+        if is_affected { Err(()) } else { Ok(()) }
+    }
 }
