@@ -72,10 +72,12 @@ struct Host {
 
 impl Host {
     fn new(slots: usize, rate: Rate) -> Self {
+        // The delays are short, because Ctrl-C waits for them.
+        let initial_backoff = Duration::from_millis(100);
         Self {
             slots: Semaphore::new(slots),
             limiter: RateLimiter::new(rate),
-            retry: Retry::new(Policy::default()),
+            retry: Retry::new(Policy { max_retries: 3, initial_backoff, ..Policy::default() }),
         }
     }
 

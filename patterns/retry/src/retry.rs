@@ -42,11 +42,11 @@ pub struct Policy {
 }
 
 impl Default for Policy {
-    /// Three retries, a backoff from 100 ms up to 10 s, and a budget of 20 percent.
+    /// Six retries, a backoff from 1 s up to 10 s, and a budget of 20 percent.
     fn default() -> Self {
         Self {
-            max_retries: 3,
-            initial_backoff: Duration::from_millis(100),
+            max_retries: 6,
+            initial_backoff: Duration::from_secs(1),
             max_backoff: Duration::from_secs(10),
             budget_percent: 20,
         }

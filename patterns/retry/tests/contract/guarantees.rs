@@ -57,6 +57,17 @@ async fn the_first_accepted_result_is_returned() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_default_policy_outlasts_a_restart_of_five_seconds() {
+    fastrand::seed(1);
+    let mut survivors = 0;
+    for _ in 0..1_000 {
+        let delays = delays(&Retry::new(Policy::default()), Next::Retry).await;
+        survivors += u32::from(delays.iter().sum::<Duration>() >= SECOND * 5);
+    }
+    assert!(survivors >= 990, "{survivors} of 1,000 callers");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_call_is_retried_at_most_max_retries_times() {
     for max_retries in [0, 1, 4] {
         let retry = Retry::new(Policy { max_retries, ..POLICY });
