@@ -24,7 +24,6 @@
 
 pub mod lock;
 mod protocol;
-#[expect(clippy::disallowed_methods, reason = "heartbeats are sent on a timer")]
 pub mod server;
 
 #[doc(inline)]

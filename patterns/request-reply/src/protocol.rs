@@ -9,7 +9,7 @@
 //! {"error": "..."}            the server's reason for closing the connection
 //! ```
 //!
-//! Empty lines are ignored. The server sends them as heartbeats.
+//! Empty lines are ignored.
 
 #![allow(dead_code, reason = "a copy of only the client or only the server uses half of this")]
 
@@ -33,8 +33,8 @@ pub struct Closed(pub String);
 /// The reason why a call got no reply.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CallError {
-    /// The handler panicked, or the request or reply was too long or nested too deeply. Other calls
-    /// are not affected.
+    /// The handler panicked or timed out, or the request or reply was too long or nested too
+    /// deeply. Other calls are not affected.
     #[error("{0}")]
     Failed(String),
     /// The connection closed before the reply arrived. The server may have handled the request.

@@ -11,19 +11,20 @@ use futures_util::{FutureExt, StreamExt};
 use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::mpsc;
-use tokio::time::sleep;
+use tokio::time::timeout;
 
 pub use super::protocol::Closed;
 use super::protocol::{self, Reader, Request, write_lines};
 
 /// Further requests wait in the connection, which gives the client backpressure.
 const MAX_CONCURRENT_REQUESTS: usize = 100;
-const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
+/// Without a timeout, handlers that hang would add up until no request is read any more.
+const HANDLER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Replies to each request on `connection` with the result of `handler`, up to 100 at a time.
 ///
 /// Returns once the client has finished sending and all replies are written. If the handler panics,
-/// only that request fails.
+/// or is cancelled because it has run for 30 seconds, only that request fails.
 ///
 /// The handler can borrow state, as in `|request| handle(&state, request)`. An `async move` closure
 /// that owns state is not accepted; write `move |request| handle(state.clone(), request)` instead.
@@ -73,11 +74,6 @@ async fn handle_requests<F: Future<Output = Value>>(
                 None => is_reading = false,
             },
             Some(()) = running.next() => {}
-            // A client that has finished sending may still be waiting for replies. The only way to
-            // find out that it is gone is a write that fails.
-            () = sleep(HEARTBEAT_INTERVAL), if !running.is_empty() => {
-                let _ = outbox.try_send(String::new());
-            }
         }
     }
     Ok(())
@@ -90,9 +86,10 @@ async fn respond<F: Future<Output = Value>>(
 ) {
     // The handler is called inside the block, so that a panic before its first poll is caught too.
     let handling = AssertUnwindSafe(async { handler(request.body).await });
-    let line = match handling.catch_unwind().await {
-        Ok(reply) => protocol::encode_reply(request.id, &reply),
-        Err(_panic) => protocol::encode_failure(request.id, "the server's handler panicked"),
+    let line = match timeout(HANDLER_TIMEOUT, handling.catch_unwind()).await {
+        Ok(Ok(reply)) => protocol::encode_reply(request.id, &reply),
+        Ok(Err(_panic)) => protocol::encode_failure(request.id, "the server's handler panicked"),
+        Err(_elapsed) => protocol::encode_failure(request.id, "the server's handler timed out"),
     };
     // Sending fails if the connection broke, which the writer reports.
     let _ = outbox.send(line).await;

@@ -109,8 +109,8 @@ async fn dropping_the_client_closes_the_connection_even_during_a_blocked_write()
     drop(client);
 
     // The server's write fails only if the client has closed its end.
-    let heartbeats = [b'\n'; 1_000];
-    with_timeout(server.stream.write_all(&heartbeats)).await.unwrap_err();
+    let empty_lines = [b'\n'; 1_000];
+    with_timeout(server.stream.write_all(&empty_lines)).await.unwrap_err();
 }
 
 #[test]

@@ -6,17 +6,16 @@
 
 use std::cell::Cell;
 use std::future::pending;
-use std::pin::pin;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use futures_util::future::join_all;
 use request_reply::{CallError, Client, Closed, serve};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
-use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Mutex;
 use tokio::task::yield_now;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tokio_test::{assert_pending, task};
 
 use crate::support::{nested, with_timeout};
@@ -142,6 +141,21 @@ async fn at_most_a_hundred_requests_are_handled_at_once() {
     assert_eq!(started.get(), 100);
 }
 
+#[tokio::test(start_paused = true)]
+async fn handlers_that_hang_time_out_and_let_later_requests_through() {
+    let (client_end, server_end) = duplex(MIB);
+    let handler = async |request| if request == "hang" { pending().await } else { request };
+    tokio::spawn(serve(server_end, handler));
+    let client = Client::new(client_end);
+
+    let start = Instant::now();
+    for result in with_timeout(join_all((0..100).map(|_| client.call(json!("hang"))))).await {
+        assert_eq!(result, Err(CallError::Failed("the server's handler timed out".into())));
+    }
+    assert_eq!(with_timeout(client.call(json!(7))).await, Ok(json!(7)));
+    assert_eq!(start.elapsed(), 30 * SECOND);
+}
+
 /// The first reply already overflows the buffer, yet all ten handlers get the lock and finish.
 #[tokio::test(start_paused = true)]
 async fn a_client_that_does_not_read_cannot_stall_a_handler_that_holds_a_lock() {
@@ -199,21 +213,10 @@ async fn a_reply_that_is_nested_too_deeply_fails_only_its_own_call() {
 async fn the_server_stops_when_its_client_disconnects() {
     // With 150 requests the server is at its limit, and is not reading the connection.
     for requests in [1, 150] {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let mut client_end = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-        let (server_end, _) = listener.accept().await.unwrap();
+        let (mut client_end, server_end) = duplex(MIB);
         client_end.write_all(REQUEST.repeat(requests).as_bytes()).await.unwrap();
         drop(client_end);
 
-        // The paused clock does not wait for the operating system, so the limit is in real time.
-        let deadline = Instant::now() + Duration::from_mins(1);
-        let mut server = pin!(serve(server_end, |_request| pending()));
-        let served = loop {
-            if let Ok(served) = timeout(10 * SECOND, &mut server).await {
-                break served;
-            }
-            assert!(Instant::now() < deadline, "the server did not notice the disconnect");
-        };
-        assert!(served.is_err());
+        with_timeout(serve(server_end, |_request| pending())).await.unwrap_err();
     }
 }

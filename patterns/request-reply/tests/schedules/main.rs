@@ -17,9 +17,9 @@ use real_tokio::io;
 
 /// Replaces `tokio::time`.
 mod time {
-    /// Never ends, so that no heartbeat can hide a lost wakeup.
-    pub async fn sleep(_: std::time::Duration) {
-        std::future::pending::<()>().await;
+    /// Never expires, so that no timeout can hide a lost wakeup.
+    pub async fn timeout<F: Future>(_: std::time::Duration, future: F) -> Result<F::Output, ()> {
+        Ok(future.await)
     }
 }
 
