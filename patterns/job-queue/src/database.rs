@@ -324,6 +324,8 @@ impl<T> Lease<T> {
 
     /// Runs `work`. As soon as another worker may have the job, drops `work` and returns `None`.
     ///
+    /// If the database's clock jumps forward, the loss is only noticed at the next heartbeat.
+    ///
     /// # Cancel safety
     ///
     /// This method is as cancel safe as `work`.

@@ -7,7 +7,7 @@
 //! | `blocked` | It waits for an earlier job with the same ordering key.          |
 //! | `delayed` | It waits until `due_at`.                                         |
 //! | `ready`   | It waits for a worker.                                           |
-//! | `leased`  | A worker has it, and increments `heartbeats` while it works.     |
+//! | `leased`  | A worker has it, and postpones `expires_at` while it works.      |
 //! | `dead`    | It is in the dead-letter queue.                                  |
 //! | `done`    | It is finished, and kept until `due_at` for its idempotency key. |
 //!
@@ -16,8 +16,8 @@
 //! The writer runs a statement once for a whole batch of calls. In the statement, `ROWS` is a table
 //! with one row for each call, whose column `value` holds the call's arguments as JSON.
 //!
-//! Times are milliseconds since 1970 on the database's clock. Leases do not depend on it. Without
-//! a delay, `due_at` is zero, so that setting the clock back does not hold up the job.
+//! Times are milliseconds since 1970 on the database's clock. Without a delay, `due_at` is zero, so
+//! that setting the clock back does not hold up the job.
 
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ use sql_connection::{Placeholder, Table};
 pub(super) fn table(queue: &str) -> Table {
     Table {
         name: format!("{queue}_jobs"),
-        format_version: 2,
+        format_version: 3,
         schema: SCHEMA,
         placeholders: &PLACEHOLDERS,
         postgres_settings: POSTGRES_SETTINGS,
@@ -75,7 +75,7 @@ const SCHEMA: &str = "
         last_error TEXT,
         -- The fencing token, which grows with every lease.
         token BIGINT NOT NULL DEFAULT 0,
-        heartbeats BIGINT NOT NULL DEFAULT 0,
+        expires_at BIGINT NOT NULL DEFAULT 0,
         lease_millis BIGINT NOT NULL DEFAULT 0,
         -- The IDs of the processes that could not decode the body.
         skipped_by TEXT NOT NULL DEFAULT '',
@@ -113,13 +113,13 @@ pub(super) const CLAIM_JOBS: &str = "
     )
     UPDATE {table}
     SET state = 'leased', attempts = attempts + 1, token = token + 1,
-        lease_millis = CAST($2 AS BIGINT)
+        lease_millis = CAST($2 AS BIGINT), expires_at = {now} + CAST($2 AS BIGINT)
     FROM chosen WHERE id = job AND bytes_before < 1000000
     RETURNING priority, id, token, attempts, failures, last_error, ordering_key, body";
 
-/// Counts a heartbeat for each given lease that is still current, and returns those leases.
+/// Extends each given lease that is still current, and returns those leases.
 pub(super) const RENEW_LEASES: &str = "
-    UPDATE {table} SET heartbeats = heartbeats + 1
+    UPDATE {table} SET expires_at = {now} + lease_millis
     FROM ROWS
     WHERE {table}.id = CAST(value ->> 'id' AS BIGINT) AND token = CAST(value ->> 'token' AS BIGINT)
         AND state = 'leased'
@@ -142,8 +142,8 @@ pub(super) const END_LEASES: &str = "
         AND (state = 'leased' OR value ->> 'state' = 'done')
     RETURNING {table}.id, token";
 
-pub(super) const LIST_LEASES: &str =
-    "SELECT id, token, heartbeats, lease_millis, ordering_key FROM {table} WHERE state = 'leased'";
+pub(super) const LIST_EXPIRED_LEASES: &str =
+    "SELECT id, token, ordering_key FROM {table} WHERE state = 'leased' AND expires_at < {now}";
 
 /// Takes jobs away from their workers, unless a heartbeat has arrived after all.
 pub(super) const EXPIRE_LEASES: &str = "
@@ -153,7 +153,7 @@ pub(super) const EXPIRE_LEASES: &str = "
     END
     FROM ROWS
     WHERE {table}.id = CAST(value ->> 'id' AS BIGINT) AND token = CAST(value ->> 'token' AS BIGINT)
-        AND heartbeats = CAST(value ->> 'heartbeats' AS BIGINT) AND state = 'leased'";
+        AND expires_at < {now} AND state = 'leased'";
 
 /// Makes up to 1,000 delayed jobs ready whose time has come.
 pub(super) const END_DELAYS: &str = "

@@ -4,9 +4,8 @@
 //! because syncing a hundred jobs to disk takes about as long as syncing one. Statements are safe
 //! to repeat, so after an outage it runs them again.
 //!
-//! It also takes jobs away from crashed workers. It watches the heartbeat counter of every lease,
-//! and measures on its own monotonic clock how long that has not changed. No wall clock is
-//! involved, so one that jumps cannot end a lease.
+//! It also takes jobs away from crashed workers. Each lease's expiry time is stored in its row, by
+//! the database's clock, so even a process that has only just started can tell that it is over.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -51,7 +50,6 @@ pub(super) async fn spawn(url: &str, name: &str, policy: Policy) -> Result<Write
         requests: requests.downgrade(),
         backlog: Backlog::default(),
         idle_workers: Vec::new(),
-        heartbeats: HashMap::new(),
         next_sweep: Instant::now(),
         next_key_search: Instant::now(),
     };
@@ -67,8 +65,6 @@ struct Writer {
     requests: mpsc::WeakUnboundedSender<Request>,
     backlog: Backlog,
     idle_workers: Vec<oneshot::Sender<Result<Claim>>>,
-    /// When the current heartbeat count of each lease was first seen.
-    heartbeats: HashMap<(LeaseId, i64), Instant>,
     next_sweep: Instant,
     next_key_search: Instant,
 }
@@ -220,7 +216,8 @@ impl Writer {
         transaction.query(sql::END_DELAYS, &[]).await?;
 
         let count = self.idle_workers.len().to_string();
-        let lease = millis(self.policy.lease).to_string();
+        // The extra tenth allows for clocks that run at slightly different speeds.
+        let lease = millis(self.policy.lease + self.policy.lease / 10).to_string();
         transaction.query(sql::CLAIM_JOBS, &[&count, &lease, &self.process_id.to_string()]).await
     }
 
@@ -280,7 +277,7 @@ impl Writer {
     /// Cleans up after finished jobs, and after processes that have crashed.
     async fn sweep(&mut self) -> Result<(), Error> {
         self.next_sweep = Instant::now() + MAX_SWEEP_INTERVAL.min(self.policy.lease / 4);
-        self.expire_silent_leases().await?;
+        self.expire_leases().await?;
         self.backlog.add(self.call(sql::DELETE_FINISHED_JOBS, &Value::Null));
 
         if self.next_key_search <= Instant::now() {
@@ -292,34 +289,22 @@ impl Writer {
         Ok(())
     }
 
-    /// Expires the leases whose heartbeat count has not changed for the length of the lease.
+    /// Ends the leases that were not renewed in time.
     ///
-    /// A worker measures its lease from before it sends a heartbeat, and the writer from after it
-    /// has seen that heartbeat. The worker therefore always gives up before its job is taken away.
-    async fn expire_silent_leases(&mut self) -> Result<(), Error> {
-        let mut heartbeats = HashMap::new();
-        for row in self.read(sql::LIST_LEASES, &[]).await? {
+    /// A worker measures its lease from before it sends a heartbeat, and the database from when that
+    /// arrives. So the worker gives up first, unless the database's clock jumps forward.
+    async fn expire_leases(&mut self) -> Result<(), Error> {
+        for row in self.read(sql::LIST_EXPIRED_LEASES, &[]).await? {
             let lease = lease_id(&row)?;
-            let count: i64 = row.try_get("heartbeats")?;
-            let first_seen = self.heartbeats.remove(&(lease, count)).unwrap_or_else(Instant::now);
-            heartbeats.insert((lease, count), first_seen);
-
-            // It is the worker's lease time that counts, because its policy may differ from ours.
-            // The extra tenth allows for clocks that run at slightly different speeds.
-            let duration = Duration::from_millis(row.try_get::<i64, _>("lease_millis")? as u64);
-            if first_seen.elapsed() > duration + duration / 10 {
-                let expired = json!({
-                    "id": lease.job,
-                    "token": lease.fencing_token,
-                    "heartbeats": count,
-                    "max_attempts": self.policy.max_attempts,
-                });
-                let mut call = self.call(sql::EXPIRE_LEASES, &expired);
-                call.ordering_key = row.try_get("ordering_key")?;
-                self.backlog.add(call);
-            }
+            let expired = json!({
+                "id": lease.job,
+                "token": lease.fencing_token,
+                "max_attempts": self.policy.max_attempts,
+            });
+            let mut call = self.call(sql::EXPIRE_LEASES, &expired);
+            call.ordering_key = row.try_get("ordering_key")?;
+            self.backlog.add(call);
         }
-        self.heartbeats = heartbeats;
         Ok(())
     }
 

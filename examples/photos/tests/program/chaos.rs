@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 use crate::harness::{Program, gray, inspect};
 
 const UPLOADS_PER_ROUND: usize = 4;
-/// Leases only expire while the coordinator stays alive, so the faults pause now and then.
+/// The faults pause now and then, so that the workers can catch up.
 const ROUNDS_PER_CHECK: usize = 30;
 
 /// An upload that was acknowledged.

@@ -14,12 +14,16 @@ use job_queue::database::Priority::{High, Normal};
 use job_queue::database::{Options, Policy};
 use sqlx::{AnyConnection, Connection as _, query_scalar, raw_sql};
 use test_support::sql::{for_each_backend, on_postgres, pause_between_writes};
-use test_support::{ClockShift, Postgres, Process, Proxy, postgres_url, report, sleep, unix_time};
+use test_support::{
+    ClockShift, Postgres, Process, Proxy, postgres_url, report, sleep, unix_time, wait_until,
+};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
-use super::{POLICY, SECOND, finish_next, is_empty, lease_next, open, with_ordering_key};
+use super::{
+    POLICY, SECOND, crash_with_job, finish_next, is_empty, lease_next, open, with_ordering_key,
+};
 
 /// The main function of a worker process, which environment variables configure.
 ///
@@ -164,6 +168,16 @@ async fn a_worker_that_was_paused_beyond_its_lease_cannot_finish_the_job() {
 
         paused.resume();
         assert_eq!(paused.next_line().await.unwrap(), "lost 7 Ok(false)");
+    })
+    .await;
+}
+
+/// As under cron or in a crash loop, each queue is open for only a part of the one-second lease.
+#[tokio::test]
+async fn a_crashed_workers_job_comes_back_although_no_process_lives_as_long_as_the_lease() {
+    for_each_backend("no_process_lives_as_long", async |url| {
+        crash_with_job(&url, 7).await;
+        wait_until("the job comes back", async || !is_empty(&open(&url, POLICY).await).await).await;
     })
     .await;
 }
