@@ -3,7 +3,7 @@
 //! Add jobs with [`Scheduler::every`] and [`Scheduler::cron`], and end them together with
 //! [`Scheduler::stop`].
 //!
-//! ```
+//! ```no_run
 //! use scheduler::Scheduler;
 //! use std::time::Duration;
 //!
@@ -13,6 +13,7 @@
 //!     jobs.every(Duration::from_mins(5), || async { println!("cleaning up") });
 //!     jobs.cron("30 2 * * *", chrono::Local::now, || async { println!("reporting") }).unwrap();
 //!
+//!     tokio::signal::ctrl_c().await.unwrap();
 //!     // Starts no more runs, and waits for those in progress.
 //!     jobs.stop().await;
 //! }

@@ -4,14 +4,19 @@
 //! connections are in-memory streams.
 
 use std::cell::Cell;
+use std::future::pending;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use pool::Pool;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio::join;
+use tokio::sync::Semaphore;
 use tokio::sync::mpsc::{self, Receiver, Sender};
-use tokio::time::{error::Elapsed, sleep, timeout};
+use tokio::time::{Instant, error::Elapsed, sleep, timeout};
 use tokio_test::{assert_pending, task::spawn};
+
+const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A pool that is only a channel of idle connections. `get` opens a connection if none is idle, and
 /// `put` closes one if the channel is full.
@@ -106,8 +111,6 @@ async fn the_next_caller_reads_a_stale_response() {
 /// around the work.
 #[tokio::test(start_paused = true)]
 async fn a_timeout_around_run_starves_every_caller() {
-    const TIMEOUT: Duration = Duration::from_secs(1);
-
     // Only the waiting matters here, so the pooled resource is `()`.
     let pool = Pool::new(1, async || Ok::<_, Elapsed>(()), async |()| Some(()), |_| true);
 
@@ -123,6 +126,34 @@ async fn a_timeout_around_run_starves_every_caller() {
     };
     let timeout_around = async || timeout(TIMEOUT, pool.run(work)).await.is_ok();
     assert_eq!(successes_in_a_minute(timeout_around).await, 1, "only the first call succeeds");
+}
+
+/// A hundred callers share one connection to a server that hangs.
+///
+/// With a timeout only around the work, the last caller waits for the timeouts of all the others.
+/// Limit the wait too, as the first example on the page does.
+#[tokio::test(start_paused = true)]
+async fn a_timeout_around_the_work_does_not_limit_the_wait() {
+    let example = include_str!("../../README.md").split("```").nth(3).unwrap();
+    assert!(
+        example.contains("timeout(MAX_WAIT, PERMITS.acquire())"),
+        "the page differs from this test"
+    );
+
+    let pool = Pool::new(1, async || Ok(()), async |()| Some(()), |_| true);
+    let call = async || pool.run(async |()| timeout(TIMEOUT, pending::<()>()).await).await;
+    let start = Instant::now();
+    join_all((0..100).map(|_| call())).await;
+    assert_eq!(start.elapsed(), TIMEOUT * 100);
+
+    let permits = Semaphore::new(1);
+    let limited_call = async || {
+        let _permit = timeout(TIMEOUT, permits.acquire()).await?;
+        call().await
+    };
+    let start = Instant::now();
+    join_all((0..100).map(|_| limited_call())).await;
+    assert!(start.elapsed() <= TIMEOUT * 2);
 }
 
 #[expect(clippy::disallowed_methods, reason = "the clock is paused")]
