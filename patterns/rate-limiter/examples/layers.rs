@@ -23,7 +23,7 @@ const BURST: u32 = 3;
 
 fn app() -> Router {
     let users = PerKey::new(Rate::per_minute(40).with_burst(BURST));
-    // This service has few users, and the default policy needs 20 calls in ten seconds.
+    // This service has few users, and by default a failure rate needs 20 calls in ten seconds.
     let policy = Policy { window: Duration::from_mins(1), min_calls: 10, ..Policy::default() };
     let breaker = CircuitBreaker::new(policy);
 
