@@ -9,8 +9,9 @@
 //! loop has a thread of its own, and enters the runtime with `block_on`.
 
 use std::collections::{BTreeSet, HashMap};
-use std::future;
+use std::sync::mpsc;
 use std::time::Duration;
+use std::{future, thread};
 
 use anyhow::{Context as _, anyhow};
 use parking_lot::Mutex;
@@ -25,6 +26,8 @@ use crate::workers::{Finished, Settings, Workers};
 
 /// How long a poll waits for a record, which is also how late the loop may notice a finished one.
 const POLL_TIMEOUT: Duration = Duration::from_millis(10);
+/// How long the program waits for the broker to confirm the last commit before it exits.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Consumes the topic until a signal arrives or a record fails.
 pub(crate) async fn consume(
@@ -52,8 +55,26 @@ pub(crate) async fn consume(
         .create_with_context(member)?;
     consumer.subscribe(&[topic])?;
 
-    // The consumer is dropped on that thread too, which commits and leaves the group.
-    task::spawn_blocking(move || consumer.context().run(&consumer)).await?
+    task::spawn_blocking(move || {
+        let result = consumer.context().run(&consumer);
+        close(consumer);
+        result
+    })
+    .await?
+}
+
+/// Commits and leaves the group. Dropping the consumer does both, but blocks for minutes if the
+/// broker hangs, so that happens on a thread that the program does not wait for when it exits.
+fn close(consumer: BaseConsumer<Member>) {
+    let (sender, closed) = mpsc::sync_channel(1);
+    thread::spawn(move || {
+        drop(consumer);
+        let _ = sender.send(());
+    });
+    let answer = closed.recv_timeout(CLOSE_TIMEOUT);
+    if answer.is_err() {
+        tracing::warn!("some records may be processed again: the broker does not answer");
+    }
 }
 
 /// What the loop shares with librdkafka's callbacks.

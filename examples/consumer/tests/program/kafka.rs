@@ -89,6 +89,20 @@ async fn the_consumer_outlives_an_outage_of_the_broker() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_shutdown_ends_although_the_broker_hangs() {
+    let topic = Topic::on_mock_cluster(Some(0)).await;
+    let folder = Folder::new();
+    folder.set("hold alice 1");
+    topic.publish("alice 1").await;
+    let consumer = folder.start(&topic, &[]);
+    folder.wait_for("start alice 1").await;
+
+    topic.cluster.as_ref().unwrap().broker_round_trip_time(1, Duration::from_mins(10)).unwrap();
+    folder.clear("hold alice 1");
+    consumer.stop();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_demonstration_needs_no_broker() {
     let mut demo = Process::spawn(&mut Command::new(env!("CARGO_BIN_EXE_consumer")));
     for step in ["ordered", "paid", "shipped"] {

@@ -22,6 +22,7 @@ const KEYS: usize = 2 * PARTITIONS;
 const COMMIT_DELAY: Duration = Duration::from_millis(1500);
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes ten minutes, so `.ci/nightly kafka` runs it"]
 async fn kills_of_consumers_and_the_broker_lose_reorder_and_skip_nothing() {
     if env::var_os("KAFKA_JARS").is_none() {
         return report_skip("killing Apache Kafka: `.ci/nightly kafka` installs it");
@@ -137,7 +138,10 @@ impl Chaos {
         let started = format!("start {}", self.send(key));
         let later_done = format!("done {}", self.send((key + PARTITIONS) % KEYS));
         self.check_until(&started, || self.folder.count(&started) > 0).await;
-        self.check_until(&later_done, || self.folder.count(&later_done) > 0).await;
+        // On a busy machine, a session can time out, and then the later record does not start.
+        let is_settled =
+            || self.folder.count(&later_done) > 0 || self.consumers.iter().any(is_draining);
+        self.check_until(&later_done, is_settled).await;
 
         let committed = Instant::now() + COMMIT_DELAY;
         let has_checked_commit = || Instant::now() > committed && self.check().is_some();
