@@ -73,7 +73,7 @@ async fn a_shutdown_commits_finished_records_without_waiting_for_the_slowest() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_consumer_outlives_an_outage_of_the_broker() {
-    let topic = Topic::on_mock_cluster(Some(0)).await;
+    let mut topic = Topic::on_mock_cluster(Some(0)).await;
     let folder = Folder::new();
     topic.publish("alice 1").await;
     let consumer = folder.start(&topic, &[]);
@@ -84,6 +84,8 @@ async fn the_consumer_outlives_an_outage_of_the_broker() {
     // It notices that its session has ended, although its log is flooded with errors.
     consumer.wait_for_log("giving up").await;
     cluster.broker_up(1).unwrap();
+    // The old producer would take a minute to recover.
+    topic.producer = connect_producer(&topic.brokers);
     topic.publish("alice 2").await;
     folder.wait_for("done alice 2").await;
 }
@@ -172,11 +174,8 @@ impl Topic {
 
     pub(crate) async fn on_brokers(brokers: String, partition: Option<i32>) -> Self {
         let name = format!("consumer-test-{:x}", fastrand::u64(..));
-        let mut config = ClientConfig::new();
-        config.set("bootstrap.servers", &brokers).set("reconnect.backoff.max.ms", "1000");
-        let observer = config.clone().set("group.id", &name).create().unwrap();
-        let producer: ThreadedProducer<_> =
-            config.set("enable.idempotence", "true").create().unwrap();
+        let observer = client_config(&brokers).set("group.id", &name).create().unwrap();
+        let producer = connect_producer(&brokers);
 
         // Asking for the topic creates it, but a real broker answers before it has done so.
         wait_until("the topic exists", async || {
@@ -222,4 +221,14 @@ impl Source for Topic {
         self.send(message, self.partition);
         self.flush();
     }
+}
+
+fn connect_producer(brokers: &str) -> ThreadedProducer<DefaultProducerContext> {
+    client_config(brokers).set("enable.idempotence", "true").create().unwrap()
+}
+
+fn client_config(brokers: &str) -> ClientConfig {
+    let mut config = ClientConfig::new();
+    config.set("bootstrap.servers", brokers).set("reconnect.backoff.max.ms", "1000");
+    config
 }
