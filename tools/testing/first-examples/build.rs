@@ -21,6 +21,17 @@ fn main() {
             .replace(r#"":memory:""#, "path"),
         Example::of("patterns/shutdown")
             .replace("signal()", "tokio::time::sleep(Duration::from_secs(90))"),
+        Example::of("patterns/load-balancer").replace("async fn prices", "pub async fn prices"),
+        Example::of("patterns/pool").replace("TcpStream::connect", "crate::never_connect").replace(
+            "say_hello(&pool).await",
+            "futures_util::future::join_all((0..1000).map(|_| say_hello(&pool))).await.remove(0)",
+        ),
+        Example::of("patterns/scheduler")
+            .insert_after("fn clean_up() {", HANG)
+            .replace("ctrl_c().await?", "tokio::time::sleep(Duration::from_secs(90)).await"),
+        Example::of("patterns/supervisor")
+            .replace("TcpStream::connect", "crate::never_connect")
+            .replace("signal()", "std::future::pending::<()>()"),
     ];
 
     let code = modules.map(Example::into_module).concat();

@@ -361,23 +361,3 @@ async fn the_maximum_interval_checks_only_once() {
 async fn an_interval_of_zero_panics() {
     LoadBalancer::new(["a"], Duration::ZERO, async |_| true);
 }
-
-/// The server passes its health checks but fails every call at once, so it never looks busy.
-#[tokio::test(start_paused = true)]
-async fn the_first_example_avoids_a_server_that_answers_503() {
-    let example = include_str!("../../README.md").split("```").nth(3).unwrap();
-    assert!(example.contains("server.report_failure()"), "the page differs from this test");
-
-    fastrand::seed(7);
-    let balancer = Servers::default().balancer(&["a", "b", "503"]);
-    let mut failures = 0;
-    for _ in 0..1_000 {
-        sleep(INTERVAL / 100).await;
-        let server = balancer.pick().unwrap();
-        if *server == "503" {
-            failures += 1;
-            server.report_failure();
-        }
-    }
-    assert!(failures <= 11, "{failures} failures are more than one per health check");
-}

@@ -11,7 +11,6 @@ use futures_util::future::join_all;
 use pool::Pool;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio::join;
-use tokio::sync::Semaphore;
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::time::{Instant, error::Elapsed, sleep, timeout};
 use tokio_test::{assert_pending, task::spawn};
@@ -134,26 +133,11 @@ async fn a_timeout_around_run_starves_every_caller() {
 /// Limit the wait too, as the first example on the page does.
 #[tokio::test(start_paused = true)]
 async fn a_timeout_around_the_work_does_not_limit_the_wait() {
-    let example = include_str!("../../README.md").split("```").nth(3).unwrap();
-    assert!(
-        example.contains("timeout(MAX_WAIT, PERMITS.acquire())"),
-        "the page differs from this test"
-    );
-
     let pool = Pool::new(1, async || Ok(()), async |()| Some(()), |_| true);
     let call = async || pool.run(async |()| timeout(TIMEOUT, pending::<()>()).await).await;
     let start = Instant::now();
     join_all((0..100).map(|_| call())).await;
     assert_eq!(start.elapsed(), TIMEOUT * 100);
-
-    let permits = Semaphore::new(1);
-    let limited_call = async || {
-        let _permit = timeout(TIMEOUT, permits.acquire()).await?;
-        call().await
-    };
-    let start = Instant::now();
-    join_all((0..100).map(|_| limited_call())).await;
-    assert!(start.elapsed() <= TIMEOUT * 2);
 }
 
 #[expect(clippy::disallowed_methods, reason = "the clock is paused")]

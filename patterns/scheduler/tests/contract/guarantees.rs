@@ -59,18 +59,6 @@ async fn a_job_runs_at_once_and_then_at_every_interval() {
     assert_eq!(log.starts(), [0, 1000, 2000, 3000]);
 }
 
-#[tokio::test(start_paused = true)]
-async fn the_first_example_waits_before_stop_because_that_prevents_even_the_first_run() {
-    let example = include_str!("../../README.md").split("```").nth(3).unwrap();
-    assert!(example.contains("ctrl_c().await"), "the page differs from this test");
-
-    let log = Log::new();
-    let mut jobs = Scheduler::new();
-    jobs.every(SECOND, log.job(Duration::ZERO));
-    jobs.stop().await;
-    assert!(log.starts().is_empty());
-}
-
 /// The first run overruns three ticks and the third overruns one. Each is followed by a single late
 /// run, and then the job is back on whole seconds.
 #[tokio::test(start_paused = true)]

@@ -4,9 +4,13 @@
 
 use std::cell::{Cell, RefCell};
 use std::future::pending;
+use std::io;
 use std::time::Duration;
 
+use axum::{Router, http::StatusCode};
 use event_log::EventLog;
+use load_balancer::LoadBalancer;
+use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
 const BURST: usize = 12_000;
@@ -34,6 +38,10 @@ async fn hang_once() {
     if !has_hung {
         pending::<()>().await;
     }
+}
+
+async fn never_connect(_address: &str) -> io::Result<TcpStream> {
+    pending().await
 }
 
 fn record(line: String) {
@@ -90,4 +98,45 @@ fn the_event_log_is_read_to_its_end_after_a_restart() {
 async fn reports_are_sent_from_the_start_until_a_signal_after_90_seconds() {
     timeout(HOUR, pages::shutdown::main()).await.unwrap();
     assert_eq!(times_printed("sending a report"), 2);
+}
+
+/// The server passes its health checks but fails every call at once, so it never looks busy.
+#[tokio::test]
+async fn the_load_balancer_avoids_a_server_that_answers_503() {
+    let mut servers = Vec::new();
+    for status in [StatusCode::OK, StatusCode::SERVICE_UNAVAILABLE] {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        servers.push(&*listener.local_addr().unwrap().to_string().leak());
+        let app = Router::new().fallback(async move || status);
+        tokio::spawn(axum::serve(listener, app).into_future());
+    }
+    let balancer = LoadBalancer::new(servers, HOUR, async |_| true);
+    let client = reqwest::Client::builder().no_proxy().build().unwrap();
+
+    let mut failures = 0;
+    for _ in 0..100 {
+        let result = pages::load_balancer::prices(&client, &balancer).await;
+        failures += usize::from(result.is_err());
+    }
+    // The first health check may give the server a second chance.
+    assert!(failures <= 2, "{failures} of 100 calls failed");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_thousand_callers_of_the_pool_all_give_up_soon_on_a_server_that_hangs() {
+    timeout(Duration::from_secs(11), pages::pool::main()).await.unwrap().unwrap_err();
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_scheduled_job_runs_until_ctrl_c_although_its_first_run_hangs() {
+    timeout(HOUR, pages::scheduler::main()).await.unwrap().unwrap();
+    let runs = PRINTED.take().iter().filter(|line| line.starts_with("cleaning up")).count();
+    assert!(runs >= 6, "the job ran {runs} times");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_supervisor_keeps_trying_through_an_outage_of_an_hour() {
+    timeout(HOUR, pages::supervisor::main()).await.unwrap_err();
+    let failures = PRINTED.take().len();
+    assert!(failures > 50, "there were {failures} attempts");
 }
