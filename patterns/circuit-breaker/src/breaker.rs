@@ -59,7 +59,7 @@ pub struct Policy {
 
 impl Default for Policy {
     /// Opens at 50 percent failures among at least 20 calls in the last 10 seconds, or after ten
-    /// failures in a row. The call timeout is 5 seconds and the cooldown 10.
+    /// failures in a row over at least a second. The call timeout is 5 seconds and the cooldown 10.
     fn default() -> Self {
         Self {
             failure_percent: 50,

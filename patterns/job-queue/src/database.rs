@@ -322,7 +322,7 @@ impl<T> Lease<T> {
         self.claim.ordering_key.as_deref()
     }
 
-    /// Runs `work`. As soon as another worker may have the job, drops `work` and returns `None`.
+    /// Runs `work`. Once it notices that the lease may be lost, drops `work` and returns `None`.
     ///
     /// If the database's clock jumps forward, the loss is only noticed at the next heartbeat.
     ///

@@ -107,6 +107,7 @@ fn core_pattern(folder: &str) -> String {
                 #[allow(unused_imports)]
                 use crate::threads::recipes::*;
                 {copy}
+                #[allow(clippy::unit_arg)] // Only some programs return a `Result`.
                 pub fn run() {{
                     use std::process::{{ExitCode, Termination}};
                     assert_eq!(main().report(), ExitCode::SUCCESS);
