@@ -21,26 +21,24 @@ Usage: cargo interleave test [OPTIONS] [FILTER] [-- TEST_OPTIONS]
   test      Explores each test, and prints what was explored
   replay    Runs one schedule again and shows the test's output, for dbg! or a debugger
 
-  --budget SECONDS      The CPU time for each of a test's two searches. The default is 0.2,
-                        and a small test that makes calls race deserves a few seconds
+  --budget SECONDS      The CPU time for each of a test's two searches. The default is 3
   --seed NUMBER         Selects other random schedules. The default is 0
   --max-delay SECONDS   How long a thread may be held up, so that sleeps and timeouts
                         up to this length can end first. The default is 0.001
-  --multi-thread        Gives two workers to tests on tokio's current_thread runtime
+  --multi-thread        Gives two workers to tests whose tokio runtime has one thread
 
 The other OPTIONS, FILTER and TEST_OPTIONS are those of `cargo test`. A failing test prints
 its `replay` command.
 
-The exit status is not zero if a test fails or is unclear, if none was selected, or if
-tests were skipped and none was explored. A test may write files only under
-std::env::temp_dir(), which is empty in each run.
+The exit status is not zero if a test fails or is unclear, or if no test was explored.
+A test may write files only under std::env::temp_dir(), which is empty in each run.
 
 Not covered: races inside Arc, C code or files, orderings weaker than SeqCst, and doctests.";
 
 /// The variable that passes the option `--max-delay` on to the tests.
 pub(crate) const MAX_DELAY: &str = "INTERLEAVE_MAX_DELAY";
 
-const DEFAULT_BUDGET: Duration = Duration::from_millis(200);
+const DEFAULT_BUDGET: Duration = Duration::from_secs(3);
 
 /// The options of `cargo test` that are followed by a value.
 const OPTIONS_WITH_VALUE: &str = "--bench --bin --color --config --example --exclude --features \

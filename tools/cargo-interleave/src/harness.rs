@@ -33,7 +33,7 @@ const START_TIMEOUT: Duration = Duration::from_mins(1);
 /// A test is killed after this multiple of its budget in real time, plus [`START_TIMEOUT`]. The
 /// runner's own limits count CPU time, but they work inside the test's process, which the test can
 /// break. This is the last resort, and so long that no load on the machine should reach it.
-const WATCHDOG_BUDGETS: u32 = 5_000;
+const WATCHDOG_BUDGETS: u32 = 1_000;
 
 /// Runs the test binary that cargo names in `words`.
 pub(crate) fn run(words: &[String]) -> Result<ExitCode> {
@@ -48,7 +48,7 @@ pub(crate) fn run(words: &[String]) -> Result<ExitCode> {
     match (&args.mode, skip_reason) {
         (Mode::Test, Some(reason)) => {
             println!("skipped all tests of {}: {reason}\n", binary.crate_name);
-            record_status(Coverage::Skipped as u8)
+            record_status(Coverage::Unexplored as u8)
         }
         (Mode::Test, None) if args.test_options.iter().any(|arg| arg == "--list") => {
             print!("{}", binary.list_as_text(&args.test_options)?);
@@ -219,9 +219,6 @@ fn explore_all(binary: &Binary, args: &Args) -> Result<ExitCode> {
     explore_in_parallel(binary, &tests, args, &mut summary)?;
 
     println!("{}, in {:.1} s\n", summary.describe(), start.elapsed().as_secs_f64());
-    if let Some(advice) = summary.advice(args.budget) {
-        println!("{advice}\n");
-    }
     if summary.failed > 0 {
         return Ok(ExitCode::from(FAILED));
     }

@@ -168,8 +168,8 @@ fn final_exit_code(
     ensure!(!statuses.is_empty(), "no test was selected");
     ensure!(!has(Coverage::Unclear), "the result of some tests is unclear");
     ensure!(
-        has(Coverage::Explored) || !has(Coverage::Skipped),
-        "tests were skipped, and none was explored"
+        has(Coverage::Explored),
+        "no test was explored. Spawn two threads or tasks that share a lock, an atomic or a channel"
     );
     println!("{SCOPE}");
     Ok(ExitCode::SUCCESS)

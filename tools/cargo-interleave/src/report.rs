@@ -4,7 +4,6 @@
 //! formats it for the user, and [`Summary`] counts the reports of one test binary.
 
 use std::path::PathBuf;
-use std::time::Duration;
 use std::{env, fs};
 
 use anyhow::Result;
@@ -15,41 +14,39 @@ use crate::args::Args;
 /// A result that rests on fewer random schedules than this says why there were so few.
 const FEW_SCHEDULES: usize = 100;
 
-/// If many tests got fewer random schedules than this, the summary suggests a budget that reaches it.
-const ENOUGH_SCHEDULES: usize = 1_000;
-
-/// Many tests are at least this number, and at least one in this number of those that passed.
-const MANY_TESTS: usize = 3;
-
 /// A schedule with a longer ID is written to a file.
 const MAX_ID_LENGTH: usize = 60;
 
 /// What a run in which no test has failed prints last.
 pub(crate) const SCOPE: &str = "\
 Schedules differ only at switch points: locks, atomics, channels, timers and most socket calls.
-Races inside `Arc`, C code or files, and orderings weaker than SeqCst, were not explored.";
+Races inside `Arc`, C code or files, and orderings weaker than SeqCst, were not explored.
+Futures that share a task, as in `join_all`, take turns only where they await.";
 
 /// All that is known about one test.
 pub(crate) struct Finding {
     pub(crate) report: Report,
-    has_written_files: bool,
+    /// What the search has left out, and what to try instead.
+    caveats: Vec<String>,
 }
 
 impl Finding {
     /// Takes what the test's process wrote to stderr, and the report to use if that contains none.
     pub(crate) fn parse(stderr: &str, otherwise: Report) -> Self {
-        let has_written_files = stderr.contains("interleave-report\0wrote-files\0");
-        Self { report: Report::parse(stderr).unwrap_or(otherwise), has_written_files }
+        let messages = stderr.split("interleave-report\0caveat\0").skip(1);
+        let caveats = messages.filter_map(|text| text.split('\0').next()).map(str::to_owned);
+        Self { report: Report::parse(stderr).unwrap_or(otherwise), caveats: caveats.collect() }
     }
 
-    /// Returns the line that follows the test's name. Single-threaded tests are only counted.
+    /// Returns the line that follows the test's name. Most single-threaded tests are only counted.
     pub(crate) fn verdict(&self) -> Option<String> {
-        let mut verdict = self.report.verdict()?;
-        // Threads never switch at a file operation, so a pass says nothing about those.
-        if self.has_written_files && verdict.starts_with("ok") {
-            verdict += ", but races on its files were not explored";
+        let caveats = self.caveats.join(", and ");
+        match self.report.verdict() {
+            verdict if caveats.is_empty() => verdict,
+            None => Some(format!("single-threaded: {caveats}")),
+            Some(verdict) if verdict.starts_with("ok") => Some(format!("{verdict}, but {caveats}")),
+            verdict => verdict,
         }
-        Some(verdict)
     }
 }
 
@@ -57,8 +54,6 @@ impl Finding {
 pub(crate) enum Report {
     /// The test uses one thread, so there is nothing to explore.
     SingleThreaded,
-    /// The test uses one thread, on which it runs tokio's `current_thread` runtime.
-    CurrentThread,
     /// It passed under all schedules with up to this number of preemptions.
     Exhaustive {
         schedules: usize,
@@ -105,7 +100,6 @@ impl Report {
     fn parse_one(report: &str) -> Option<Self> {
         Some(match report.split_terminator('\0').collect::<Vec<_>>()[..] {
             ["single-threaded"] => Self::SingleThreaded,
-            ["current-thread"] => Self::CurrentThread,
             ["exhaustive", schedules, preemptions] => Self::Exhaustive {
                 schedules: schedules.parse().ok()?,
                 preemptions: preemptions.parse().ok()?,
@@ -131,7 +125,7 @@ impl Report {
 
     fn verdict(&self) -> Option<String> {
         Some(match self {
-            Self::SingleThreaded | Self::CurrentThread => return None,
+            Self::SingleThreaded => return None,
             Self::Exhaustive { schedules: 1, .. } => {
                 "ok      1 schedule: no switch point offered a choice".to_owned()
             }
@@ -204,10 +198,8 @@ fn save(test: &str, extension: &str, text: &str) -> Result<PathBuf> {
 pub(crate) enum Coverage {
     Unclear,
     Explored,
-    /// Tests were skipped, and none was explored.
-    Skipped,
-    /// There was nothing to explore.
-    Empty,
+    /// Every test was skipped, or had only one schedule.
+    Unexplored,
 }
 
 /// The number of tests with each kind of result.
@@ -219,11 +211,8 @@ pub(crate) struct Summary {
     pub(crate) failed: usize,
     skipped: usize,
     single_threaded: usize,
-    current_thread: usize,
     unclear: usize,
     ignored: usize,
-    /// For each test with less than [`ENOUGH_SCHEDULES`], the seconds that it would need for them.
-    seconds_needed: Vec<f64>,
 }
 
 impl Summary {
@@ -234,7 +223,6 @@ impl Summary {
     pub(crate) fn count(&mut self, report: &Report) {
         match report {
             Report::SingleThreaded => self.single_threaded += 1,
-            Report::CurrentThread => self.current_thread += 1,
             Report::Exhaustive { .. } | Report::Random { .. } | Report::Beginning { .. } => {
                 self.ok += 1;
                 self.one_schedule +=
@@ -244,38 +232,14 @@ impl Summary {
             Report::Unclear(_) => self.unclear += 1,
             Report::Failed(_) => self.failed += 1,
         }
-
-        let seconds = match *report {
-            Report::Random { schedules, milliseconds } if schedules < ENOUGH_SCHEDULES => {
-                milliseconds as f64 / 1000.0 / schedules.max(1) as f64
-            }
-            _ => return,
-        };
-        self.seconds_needed.push(seconds * ENOUGH_SCHEDULES as f64);
     }
 
     pub(crate) const fn coverage(&self) -> Coverage {
         match self {
             Self { unclear: 1.., .. } => Coverage::Unclear,
             _ if self.ok > self.one_schedule => Coverage::Explored,
-            Self { skipped: 1.., .. } => Coverage::Skipped,
-            _ => Coverage::Empty,
+            _ => Coverage::Unexplored,
         }
-    }
-
-    /// Suggests a larger budget, if many tests had few schedules.
-    pub(crate) fn advice(&mut self, budget: Duration) -> Option<String> {
-        let count = self.seconds_needed.len();
-        if count < MANY_TESTS || count * MANY_TESTS < self.ok {
-            return None;
-        }
-        self.seconds_needed.sort_by(f64::total_cmp);
-        let median = self.seconds_needed[count / 2].max(2.0 * budget.as_secs_f64()).ceil();
-        Some(format!(
-            "{} had fewer than {}. `--budget {median}` would give most of them about that many.",
-            plural(count, "test"),
-            plural(ENOUGH_SCHEDULES, "schedule"),
-        ))
     }
 
     /// Returns a line such as "3 ok, 0 failed, 1 skipped".
@@ -285,7 +249,6 @@ impl Summary {
             (self.unclear, "unclear"),
             (self.skipped, "skipped"),
             (self.single_threaded, "single-threaded"),
-            (self.current_thread, "single-threaded on tokio (try --multi-thread)"),
             (self.ignored, "ignored"),
         ];
         for (count, label) in others.iter().filter(|(count, _)| *count > 0) {

@@ -82,8 +82,10 @@ const NO_SIGNAL: &str =
     "let (sender, receiver) = watch::channel(()); ::std::mem::forget(sender); return Ok(receiver);";
 const NEXT_ID: &str = "return Self(::std::runner::tokio::next_task_id().into());";
 const CHOOSE_FLAVOR: &str = "\
-    let can_switch = matches!(self.kind, Kind::CurrentThread) && !self.start_paused; \
-    if ::std::runner::tokio::switch_to_multi_thread(can_switch) { self.kind = Kind::MultiThread; }";
+    let has_one_thread = matches!(self.kind, Kind::CurrentThread) || self.worker_threads == Some(1); \
+    if ::std::runner::tokio::switch_to_multi_thread(has_one_thread, self.start_paused) \
+    { self.kind = Kind::MultiThread; self.worker_threads = Some(2); }";
+const SPAWNS: &str = "::std::runner::tokio::before_spawn();";
 
 const HOOKS: &[Hook] = &[
     // Threads are preempted in tasks, but not in the scheduler.
@@ -115,6 +117,10 @@ const HOOKS: &[Hook] = &[
     // The option `--multi-thread`.
     hook("runtime/builder.rs", &["build"], CHOOSE_FLAVOR),
     hook("time/clock.rs", &["pause"], "::std::runner::tokio::before_pause();"),
+    // An `ok` says so if calls have shared a task.
+    hook("runtime/scheduler/mod.rs", &["spawn"], SPAWNS),
+    hook("task/blocking.rs", &["spawn_blocking"], SPAWNS),
+    hook("future/maybe_done.rs", &["maybe_done?"], "::std::runner::tokio::before_join(&future);"),
 ];
 
 const POLLED: &str = "::std::runner::futures::polled(&*self);";

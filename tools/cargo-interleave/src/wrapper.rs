@@ -21,8 +21,7 @@ use crate::{exit_code, tokio};
 /// schedules that say nothing about the test, and would differ between the first run and later
 /// ones.
 const UNINSTRUMENTED: &str = "ahash aho_corasick anyhow backtrace env_logger fastrand foldhash \
-    getrandom libc log memchr num_cpus ppv_lite86 rand rand_* regex regex_* rustix tracing \
-    tracing_* zerocopy";
+    getrandom libc log memchr ppv_lite86 rand rand_* regex regex_* rustix tracing tracing_* zerocopy";
 
 /// Runs `rustc` with `args`, changed so that the crate uses the checker.
 pub(crate) fn compile(rustc: &str, args: &[String]) -> Result<ExitCode> {

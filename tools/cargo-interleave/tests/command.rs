@@ -71,7 +71,8 @@ fn target_dir() -> PathBuf {
 
 fn command(args: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_cargo-interleave"));
-    command.arg("interleave").args(args.split(' ')).current_dir(FIXTURE);
+    command.args(["interleave", "--budget=0.2"]); // A budget in `args` replaces this one.
+    command.args(args.split(' ')).current_dir(FIXTURE);
     command.env("CARGO_TARGET_DIR", target_dir());
     command.env("CARGO_PROFILE_CHECKER_OPT_LEVEL", "0"); // Builds in half the time.
     command
@@ -195,7 +196,7 @@ fn errors_and_unexpected_panics_fail_a_test() {
 #[test]
 fn tests_with_outside_effects_are_skipped() {
     let run = interleave("test skipped");
-    run.assert(ERROR, &["tests were skipped, and none was explored"]);
+    run.assert(ERROR, &["no test was explored"]);
     run.assert(ERROR, &["network skipped: it connects to 192.0.2.1:80, which is not a loopback"]);
     run.assert(ERROR, &["datagrams skipped: it uses UDP", "files skipped: it writes to /"]);
     run.assert(ERROR, &["system_call skipped: it blocks in a system call"]);
@@ -205,8 +206,8 @@ fn tests_with_outside_effects_are_skipped() {
 
 #[test]
 fn a_skip_is_no_error_if_a_test_in_any_binary_was_explored() {
-    interleave("test -- its_allocator two_threads").assert(PASSED, &["1 skipped", "1 ok"]);
-    interleave("test -- its_allocator last_owner").assert(ERROR, &["none was explored"]);
+    interleave("test -- its_allocator two_threads")
+        .assert(PASSED, &["1 skipped", "Races inside `Arc`"]);
 }
 
 #[test]
@@ -228,9 +229,14 @@ fn a_race_that_an_earlier_run_would_hide_in_a_static_is_found() {
 }
 
 #[test]
-fn a_pass_says_what_was_not_explored() {
-    let parts = ["1 schedule: no switch point offered a choice", "Races inside `Arc`"];
-    verdicts("last_owner").assert(PASSED, &parts);
+fn a_test_with_one_schedule_does_not_count_as_explored() {
+    let parts = ["1 schedule: no switch point offered a choice", "no test was explored"];
+    verdicts("last_owner").assert(ERROR, &parts);
+}
+
+#[test]
+fn the_number_of_cpus_does_not_depend_on_the_machine() {
+    verdicts("counts_the_cpus").assert(ERROR, &["0 failed, 1 single-threaded"]);
 }
 
 #[test]
@@ -299,16 +305,16 @@ fn the_seed_selects_the_random_schedules() {
 
 #[test]
 fn tests_are_selected_as_in_cargo() {
-    interleave("test --lib").assert(PASSED, &["0 ok, 0 failed, 1 single-threaded"]);
+    interleave("test --lib").assert(ERROR, &["0 ok, 0 failed, 1 single-threaded"]);
     interleave("test --test cases -- --ignored").assert(FAILED, &["it was run", "0 ok, 1 failed"]);
-    interleave("test -p fixture --lib --features extra").assert(PASSED, &["2 single-threaded"]);
+    interleave("test -p fixture --lib --features extra").assert(ERROR, &["2 single-threaded"]);
 }
 
 /// Without the first argument the checker cannot be linked, and without the second it is not used.
 #[test]
 fn a_toolchain_that_does_not_fit_is_an_error_and_not_a_skip() {
     let _turn = take_turn();
-    interleave_now("test --lib").assert(PASSED, &["1 single-threaded"]);
+    interleave_now("test --lib").assert(ERROR, &["1 single-threaded"]);
     // The command checks the toolchain when it builds the checker, so make it do that again.
     for entry in fs::read_dir(target_dir().join("interleave/checker")).unwrap() {
         let file = entry.unwrap().path();
@@ -330,7 +336,7 @@ fn a_toolchain_that_does_not_fit_is_an_error_and_not_a_skip() {
 
 #[test]
 fn the_methods_of_newer_versions_of_std_are_available() {
-    interleave("test --test newer_std").assert(PASSED, &["0 failed, 1 single-threaded"]);
+    interleave("test --test newer_std").assert(ERROR, &["0 failed, 1 single-threaded"]);
 }
 
 #[test]
@@ -381,7 +387,7 @@ fn a_test_that_never_reaches_its_end_does_not_pass() {
 #[test]
 fn correct_tokio_tests_pass() {
     let run = with_tokio("--budget 0.5 passes");
-    run.assert(PASSED, &["7 ok, 0 failed, 1 single-threaded, 3 single-threaded on tokio (try"]);
+    run.assert(PASSED, &["7 ok, 0 failed, 4 single-threaded"]);
 }
 
 #[test]
@@ -457,9 +463,26 @@ fn every_branch_of_select_is_polled_first() {
 }
 
 #[test]
-fn current_thread_tests_get_workers_only_on_request() {
-    with_tokio("needs_threads").assert(PASSED, &["1 ok, 0 failed"]);
+fn a_pass_says_what_to_try_if_calls_could_not_run_in_parallel() {
+    // Each text runs up to the summary, so that there can be no further caveat.
+    let cases = [
+        ("needs_threads", "but tokio ran on one thread (try --multi-thread) 1 ok"),
+        ("on_one_worker", "but tokio ran on one thread (try --multi-thread) 1 ok"),
+        ("--multi-thread lets_a_task", "(try --multi-thread, without pausing time) 1 ok"),
+        ("--multi-thread select_is_fair", "(spawn each call) 1 ok"),
+        ("joined_next_to_a_task", "(spawn each call) 1 ok"),
+    ];
+    for (args, caveat) in cases {
+        with_tokio(args).assert(PASSED, &[caveat]);
+    }
 
+    let run = with_tokio("--multi-thread on_one_worker");
+    run.assert(PASSED, &["1 ok"]);
+    assert!(!run.text.contains(", but"), "{}", run.text);
+}
+
+#[test]
+fn current_thread_tests_get_workers_only_on_request() {
     let run = with_tokio("--budget 20 --multi-thread needs_threads");
     run.assert(FAILED, &["paid out twice"]);
     run.replay().assert(FAILED, &["paid out twice"]);

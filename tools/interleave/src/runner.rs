@@ -10,6 +10,7 @@
 //!
 //! This module needs Linux and glibc, and the command refuses every other target.
 
+mod caveats;
 mod crash;
 mod files;
 pub mod futures;
@@ -188,10 +189,7 @@ fn search_in_one_process(config: &Config, scenario: &Scenario) -> Option<Run> {
         process::reuse();
         match search::explore_short(config, scenario) {
             // This outcome comes from the first run alone, so no second search is needed.
-            Ok(Outcome::SingleThreaded) if tokio::could_switch_flavor() => {
-                process::report(&["current-thread"])
-            }
-            Ok(Outcome::SingleThreaded) => process::report(&["single-threaded"]),
+            Ok(outcome @ Outcome::SingleThreaded) => report_outcome(Duration::ZERO, &outcome),
             Ok(_) => Vec::new(),
             Err(run) => process::encode(&run),
         }

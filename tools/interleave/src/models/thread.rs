@@ -5,6 +5,7 @@
 //! [clock](super::clock).
 
 use std::cell::{Cell, RefCell};
+use std::num::NonZero;
 #[cfg(unix)]
 use std::os::unix::thread::RawPthread;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -14,7 +15,7 @@ use std::time::Duration;
 use std::{fmt, io};
 
 pub use shuttle::thread::{ThreadId, yield_now};
-pub use std::thread::{Result, available_parallelism};
+pub use std::thread::Result;
 
 pub use super::local::{AccessError, LocalKey};
 pub use super::panics::panicking;
@@ -30,6 +31,9 @@ pub(crate) const STACK_SIZE: usize = 2 * 1024 * 1024;
 
 /// One terabyte. Tests ask for more than this to make `spawn` fail.
 const MAX_STACK_SIZE: u64 = 1 << 40;
+
+/// Two threads are enough for a race. With four, rayon's idle workers use up most of the search.
+const CPUS: NonZero<usize> = NonZero::new(2).unwrap();
 
 thread_local! {
     /// The threads that were unparked and have not returned from `park` since.
@@ -283,4 +287,13 @@ impl Builder {
             None => builder,
         })
     }
+}
+
+/// Returns 2 on every machine, so that a verdict does not depend on where the test runs.
+///
+/// # Errors
+///
+/// Never fails.
+pub fn available_parallelism() -> io::Result<NonZero<usize>> {
+    Ok(CPUS)
 }

@@ -20,9 +20,9 @@ use std::{env, io, mem, ptr};
 
 use libc::{AT_FDCWD, mode_t};
 
+use super::caveats::Fact;
 use super::crash::skip;
 use super::interpose::{Pointer, guard, is_in_test, original};
-use super::process;
 
 type Name = *const c_char;
 
@@ -192,7 +192,5 @@ fn check(paths: &[impl AsRef<Path>]) {
         }
     }
     HAS_WRITTEN.store(true, Relaxed);
-    if let Some(shared) = process::shared() {
-        shared.has_written.store(true, Relaxed);
-    }
+    Fact::WroteFile.note();
 }

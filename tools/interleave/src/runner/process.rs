@@ -13,7 +13,7 @@ use std::os::unix::fs::FileExt as _;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
 use std::ptr;
-use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU16, AtomicU64, Ordering::Relaxed};
 use std::sync::{Mutex, Once, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -47,8 +47,8 @@ pub(super) struct Shared {
     first_pass: AtomicU64,
     /// Whether the first run of a long test has passed until it was cut off.
     pub(super) has_passed_beginning: AtomicBool,
-    /// Whether any run has changed a file.
-    pub(super) has_written: AtomicBool,
+    /// One bit for each [`Fact`](super::caveats::Fact).
+    pub(super) facts: AtomicU8,
     /// The last port that a run has connected to although nothing ever listened there, or 0.
     pub(super) absent_port: AtomicU16,
 }

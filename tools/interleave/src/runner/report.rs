@@ -1,8 +1,8 @@
 //! Words the result of a test for the command, whose own `report.rs` parses it, or for a replay.
 
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
+use super::caveats;
 use super::process::{self, report};
 use crate::run::Run;
 use crate::schedule::Schedule;
@@ -22,9 +22,7 @@ pub(super) fn report_early(run: &Run) {
 
 /// Reports the outcome of a search that began at the stopwatch reading `start`.
 pub(super) fn report_outcome(start: Duration, outcome: &Outcome) -> ! {
-    if process::shared().is_some_and(|shared| shared.has_written.load(Relaxed)) {
-        process::send(&["wrote-files"]);
-    }
+    caveats::send();
     match outcome {
         Outcome::SingleThreaded => report(&["single-threaded"]),
         Outcome::Exhaustive { schedules, preemptions } => {
@@ -43,10 +41,9 @@ pub(super) fn report_outcome(start: Duration, outcome: &Outcome) -> ! {
         Outcome::Nondeterministic(difference) => {
             report(&["unclear", &format!("it is not deterministic: {difference}")])
         }
-        Outcome::TooSlow => report(&[
-            "unclear",
-            "no run reached its end in time, so it may hang, or need a larger budget",
-        ]),
+        Outcome::TooSlow => {
+            report(&["unclear", "no run reached its end in time, so it may hang, or be too long"])
+        }
     }
 }
 

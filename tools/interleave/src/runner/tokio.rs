@@ -2,14 +2,14 @@
 //!
 //! Tests run on the real tokio. These hooks keep its scheduler from being preempted, make task IDs and
 //! `select!` depend only on the schedule, and implement the option `--multi-thread`, which gives
-//! worker threads to a test that would run on the `current_thread` runtime. The hooks that make a task
+//! two workers to a test whose tasks would share one thread. The hooks that make a task
 //! yield are in [`yields`].
 
 use std::cell::RefCell;
 use std::env;
 use std::num::NonZeroU64;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
+use super::caveats::Fact;
 use super::crash::skip;
 use super::{net, process, yields};
 use crate::models::turns;
@@ -31,15 +31,8 @@ std::thread_local! {
     static STATE: RefCell<State> = RefCell::default();
 }
 
-static COULD_SWITCH_FLAVOR: AtomicBool = AtomicBool::new(false);
-
 pub(super) fn reset() {
     STATE.take();
-}
-
-/// Returns whether `--multi-thread` makes a difference to the test that has run in this process.
-pub(super) fn could_switch_flavor() -> bool {
-    COULD_SWITCH_FLAVOR.load(Relaxed)
 }
 
 /// Decides, until it is dropped, whether the current thread can be preempted.
@@ -109,18 +102,33 @@ pub fn next_task_id() -> NonZeroU64 {
 /// Returns whether a runtime that is being built gets worker threads because of `--multi-thread`.
 ///
 /// Only the first can, which is the test's own. Later ones are a choice of the code under test.
-pub fn switch_to_multi_thread(can_switch: bool) -> bool {
+pub fn switch_to_multi_thread(has_one_thread: bool, is_paused: bool) -> bool {
+    Fact::BuiltRuntime.note();
     STATE.with_borrow_mut(|state| {
         let is_first = !state.has_built_runtime;
         state.has_built_runtime = true;
-        if !is_first || !can_switch {
+        if !is_first || !has_one_thread {
             return false;
         }
 
-        COULD_SWITCH_FLAVOR.store(true, Relaxed);
-        state.has_switched_flavor = env::var_os("INTERLEAVE_MULTI_THREAD").is_some();
+        state.has_switched_flavor = !is_paused && env::var_os("INTERLEAVE_MULTI_THREAD").is_some();
+        if !state.has_switched_flavor {
+            Fact::OneWorker.note();
+        }
         state.has_switched_flavor
     })
+}
+
+/// Notes that the test has more than one task.
+pub fn before_spawn() {
+    Fact::SpawnedTask.note();
+}
+
+/// Notes an argument of `join!`. The checker does not depend on tokio, so it knows only type names.
+pub fn before_join<F>(_future: &F) {
+    if !std::any::type_name::<F>().contains("JoinHandle<") {
+        Fact::JoinedCall.note();
+    }
 }
 
 /// Ends a test that starts a runtime of a version that the other hooks do not fit.
@@ -131,7 +139,7 @@ pub fn refuse(version: &str) {
 /// Skips a test that pauses time on a runtime that `--multi-thread` has changed.
 pub fn before_pause() {
     net::pause_time();
-    COULD_SWITCH_FLAVOR.store(false, Relaxed);
+    Fact::PausedTime.note();
     if STATE.with_borrow(|state| state.has_switched_flavor) {
         skip("it pauses time, which tokio does not allow with --multi-thread");
     }

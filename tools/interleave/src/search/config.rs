@@ -10,8 +10,7 @@ use crate::schedule::Schedule;
 /// The number of random schedules that a search tries even if that exceeds its budget.
 pub(super) const MIN_RANDOM_SCHEDULES: usize = 100;
 
-/// The time allowed for reaching [`MIN_RANDOM_SCHEDULES`], and again for shrinking a failure, as a
-/// multiple of the budget.
+/// The time allowed for reaching [`MIN_RANDOM_SCHEDULES`], as a multiple of the budget.
 pub(super) const EXTENDED_BUDGET: f64 = 10.0;
 
 /// A scenario is long if its default schedule has more steps than this.
@@ -20,8 +19,8 @@ pub(super) const LONG_RUN: usize = 30_000;
 /// The settings of a search.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// How long to search. The default is 0.2 s. A slow scenario gets up to ten times as long to
-    /// reach 100 random schedules, and so does shrinking a failure.
+    /// How long to search. The default is 3 s. A slow scenario gets up to ten times as long to
+    /// reach 100 random schedules, and shrinking a failure gets twice as long.
     pub budget: Duration,
     /// How long one run may take. The default is 2 s. It is checked only at switch points.
     pub run_timeout: Duration,
@@ -47,7 +46,7 @@ pub struct Config {
 impl Default for Config {
     fn default() -> Self {
         Self {
-            budget: Duration::from_millis(200),
+            budget: Duration::from_secs(3),
             run_timeout: Duration::from_secs(2),
             preemptions: 3,
             max_delay: Duration::from_millis(1),

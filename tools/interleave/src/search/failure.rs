@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use super::config::{Config, EXTENDED_BUDGET, LONG_RUN};
+use super::config::{Config, LONG_RUN};
 use super::shrink::shrink;
 use crate::executor::{Executor, Limit, Scenario};
 use crate::record::Mode;
@@ -15,6 +15,9 @@ use crate::stopwatch;
 
 /// The maximum number of schedules in each phase of shrinking.
 const MAX_SHRINK_SCHEDULES: usize = 100_000;
+
+/// Shrinking gets this multiple of the budget. The user sees the failure only afterwards.
+const SHRINK_BUDGET: f64 = 2.0;
 
 /// Shrinking gets the time for this number of runs, if that is more than its share of the budget.
 const MIN_SHRINK_SCHEDULES: u32 = 40;
@@ -60,6 +63,6 @@ fn shrink_limit(config: &Config, executor: &Executor, run: &Run) -> Limit {
     let time: Duration = stopwatch::since(start) * MIN_SHRINK_SCHEDULES;
     let time = time.min(config.run_timeout.saturating_mul(MAX_SHRINK_TIMEOUTS));
 
-    let usual = config.limit(start, EXTENDED_BUDGET, MAX_SHRINK_SCHEDULES);
+    let usual = config.limit(start, SHRINK_BUDGET, MAX_SHRINK_SCHEDULES);
     Limit { deadline: usual.deadline.map(|deadline| deadline.max(start + time)), ..usual }
 }

@@ -66,7 +66,7 @@ pub(super) fn explore(
     let runs = if whole == 0 { "no run reached" } else { "not every run reached" };
     let seconds = config.run_timeout.as_secs_f64();
     Ok(Outcome::Unclear(format!(
-        "{runs} its end within {seconds} s, so it may hang, or need a larger budget. \
+        "{runs} its end within {seconds} s, so it may hang, or be too long. \
          {schedules} random schedules of its beginning passed"
     )))
 }

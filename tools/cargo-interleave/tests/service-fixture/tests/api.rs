@@ -16,9 +16,11 @@ async fn a_name_is_registered_once() {
     tokio::spawn(async { axum::serve(listener, app()).await });
 
     let client = reqwest::Client::new();
-    let post = || client.post(&url).send();
-    let (first, second) = tokio::join!(post(), post());
-    assert_ne!(first.unwrap().status(), second.unwrap().status());
+    let first = tokio::spawn(client.post(&url).send());
+    let second = tokio::spawn(client.post(&url).send());
+    let first = first.await.unwrap().unwrap();
+    let second = second.await.unwrap().unwrap();
+    assert_ne!(first.status(), second.status());
 }
 
 #[tokio::test]

@@ -59,6 +59,23 @@ async fn a_race_that_needs_threads() {
     .await;
 }
 
+/// These pass, but their calls cannot run in parallel.
+mod never_parallel {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn on_one_worker() {
+        _ = tokio::join!(tokio::spawn(async {}), tokio::spawn(async {}));
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn joined_next_to_a_task() {
+        tokio::spawn(async {});
+        let balance = Arc::new(Mutex::new(100));
+        tokio::join!(withdraw(Arc::clone(&balance)), withdraw(balance));
+    }
+}
+
 mod fails {
     use super::*;
 
