@@ -21,7 +21,7 @@ const MAX_ID_LENGTH: usize = 60;
 pub(crate) const SCOPE: &str = "\
 Schedules differ only at switch points: locks, atomics, channels, timers and most socket calls.
 Races inside `Arc`, C code or files, and orderings weaker than SeqCst, were not explored.
-Futures that share a task, as in `join_all`, take turns only where they await.";
+Futures that share a task, as in `join_all`, never run in parallel.";
 
 /// All that is known about one test.
 pub(crate) struct Finding {

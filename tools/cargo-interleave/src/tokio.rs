@@ -85,7 +85,7 @@ const CHOOSE_FLAVOR: &str = "\
     let has_one_thread = matches!(self.kind, Kind::CurrentThread) || self.worker_threads == Some(1); \
     if ::std::runner::tokio::switch_to_multi_thread(has_one_thread, self.start_paused) \
     { self.kind = Kind::MultiThread; self.worker_threads = Some(2); }";
-const SPAWNS: &str = "::std::runner::tokio::before_spawn();";
+const SPAWNS: &str = "::std::runner::tokio::before_spawn(id.0.into());";
 
 const HOOKS: &[Hook] = &[
     // Threads are preempted in tasks, but not in the scheduler.
@@ -117,9 +117,9 @@ const HOOKS: &[Hook] = &[
     // The option `--multi-thread`.
     hook("runtime/builder.rs", &["build"], CHOOSE_FLAVOR),
     hook("time/clock.rs", &["pause"], "::std::runner::tokio::before_pause();"),
-    // An `ok` says so if calls have shared a task.
+    // An `ok` says so if the calls of a test could not run in parallel.
     hook("runtime/scheduler/mod.rs", &["spawn"], SPAWNS),
-    hook("task/blocking.rs", &["spawn_blocking"], SPAWNS),
+    hook("task/blocking.rs", &["spawn_blocking"], "::std::runner::tokio::before_spawn_blocking();"),
     hook("future/maybe_done.rs", &["maybe_done?"], "::std::runner::tokio::before_join(&future);"),
 ];
 

@@ -463,14 +463,15 @@ fn every_branch_of_select_is_polled_first() {
 }
 
 #[test]
-fn a_pass_says_what_to_try_if_calls_could_not_run_in_parallel() {
+fn a_pass_says_what_to_try_if_the_test_could_hide_a_race() {
     // Each text runs up to the summary, so that there can be no further caveat.
     let cases = [
         ("needs_threads", "but tokio ran on one thread (try --multi-thread) 1 ok"),
         ("on_one_worker", "but tokio ran on one thread (try --multi-thread) 1 ok"),
         ("--multi-thread lets_a_task", "(try --multi-thread, without pausing time) 1 ok"),
-        ("--multi-thread select_is_fair", "(spawn each call) 1 ok"),
-        ("joined_next_to_a_task", "(spawn each call) 1 ok"),
+        ("one_after_the_other", "(spawn each call, then await them) 1 ok"),
+        ("in_one_join", "but join! never runs calls in parallel (spawn each call) 1 ok"),
+        ("tasks_that_panic", "(if it should, unwrap the result of each join) 1 ok"),
     ];
     for (args, caveat) in cases {
         with_tokio(args).assert(PASSED, &[caveat]);

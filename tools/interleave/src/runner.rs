@@ -33,11 +33,12 @@ use std::{env, fs, io};
 /// The built-in attribute, which the checker's `#[test]` expands to.
 pub use std::prelude::v1::test;
 
-use crate::models::panics::{message_of, threads_may_panic};
+use crate::models::panics::{has_panicked, message_of, threads_may_panic};
 use crate::record::Mode;
 use crate::run::{Ending, Length, Run};
 use crate::search::{self, Config, FIRST_RUNS, Outcome, Scenario};
 use crate::{environment, executor, heap, stopwatch, tasks};
+use caveats::Fact;
 use crash::skip;
 use report::{end_replay, report_early, report_failure, report_outcome};
 
@@ -89,6 +90,9 @@ pub fn run<T: TestResult + 'static>(test: fn() -> T, expected_panic: Option<&'st
         match expected_panic {
             Some(expected) => assert_panics(test, expected),
             None => test().assert_success(),
+        }
+        if expected_panic.is_none() && has_panicked() {
+            Fact::SurvivedPanic.note();
         }
         heap::check_writes();
     });

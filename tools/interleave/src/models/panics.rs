@@ -89,6 +89,12 @@ pub(crate) fn current() -> Option<String> {
     PANICS.with_borrow(|panics| panics.last().cloned()).filter(|_| panicking())
 }
 
+/// Returns whether any thread has panicked in this run.
+#[cfg(all(feature = "command", target_os = "linux"))]
+pub(crate) fn has_panicked() -> bool {
+    PANICS.with_borrow(|panics| !panics.is_empty())
+}
+
 /// Records that the test knows about the panics of a thread.
 pub(super) fn notice(thread: Option<usize>) {
     UNNOTICED.with_borrow_mut(|panics| panics.retain(|(panicked, _)| *panicked != thread));

@@ -11,9 +11,11 @@ pub(super) enum Fact {
     /// The test's own runtime has only one thread for its tasks.
     OneWorker,
     PausedTime,
-    SpawnedTask,
+    /// It has spawned a task before another one had ended, or has called `spawn_blocking`.
+    OverlappedTasks,
     /// It has passed something other than a task's handle to `join!` or `try_join!`.
     JoinedCall,
+    SurvivedPanic,
     WroteFile,
 }
 
@@ -32,15 +34,18 @@ impl Fact {
 /// Tells the command what the search has left out.
 pub(super) fn send() {
     let caveat = |text| process::send(&["caveat", text]);
+    if Fact::JoinedCall.holds() {
+        caveat("join! never runs calls in parallel (spawn each call)");
+    } else if Fact::BuiltRuntime.holds() && !Fact::OverlappedTasks.holds() {
+        caveat("it never had two spawned tasks at once (spawn each call, then await them)");
+    }
     if Fact::OneWorker.holds() && Fact::PausedTime.holds() {
         caveat("tokio ran on one thread (try --multi-thread, without pausing time)");
     } else if Fact::OneWorker.holds() {
         caveat("tokio ran on one thread (try --multi-thread)");
     }
-
-    let has_one_task = Fact::BuiltRuntime.holds() && !Fact::SpawnedTask.holds();
-    if has_one_task || Fact::JoinedCall.holds() {
-        caveat("calls in one task never run in parallel (spawn each call)");
+    if Fact::SurvivedPanic.holds() {
+        caveat("a panic did not fail the test (if it should, unwrap the result of each join)");
     }
     if Fact::WroteFile.holds() {
         caveat("races on its files were not explored");

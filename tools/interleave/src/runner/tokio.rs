@@ -21,6 +21,8 @@ use crate::record::{Action, record};
 struct State {
     /// The number of task IDs that have been handed out.
     tasks: u64,
+    /// The task that was spawned last, until it ends.
+    live_task: Option<u64>,
     rng: Rng,
     has_built_runtime: bool,
     /// Whether `--multi-thread` has changed the test's runtime.
@@ -59,6 +61,7 @@ pub fn enter_task() -> Section {
 /// Starts to drop the future or the output of the task with this ID.
 pub fn drop_task(id: u64) -> Section {
     record(Action::Ends(id));
+    STATE.with_borrow_mut(|state| state.live_task.take_if(|task| *task == id));
     yields::forget(yields::Task::Spawned(id));
     enter_task()
 }
@@ -119,9 +122,17 @@ pub fn switch_to_multi_thread(has_one_thread: bool, is_paused: bool) -> bool {
     })
 }
 
-/// Notes that the test has more than one task.
-pub fn before_spawn() {
-    Fact::SpawnedTask.note();
+/// Notes whether the task with this ID is spawned while another one is alive.
+pub fn before_spawn(id: u64) {
+    let other = STATE.with_borrow_mut(|state| state.live_task.replace(id));
+    if other.is_some() {
+        Fact::OverlappedTasks.note();
+    }
+}
+
+/// Notes a task that gets a thread of its own.
+pub fn before_spawn_blocking() {
+    Fact::OverlappedTasks.note();
 }
 
 /// Notes an argument of `join!`. The checker does not depend on tokio, so it knows only type names.

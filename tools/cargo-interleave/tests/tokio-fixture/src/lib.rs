@@ -69,8 +69,13 @@ mod never_parallel {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn joined_next_to_a_task() {
-        tokio::spawn(async {});
+    async fn one_after_the_other() {
+        tokio::spawn(async {}).await.unwrap();
+        tokio::spawn(async {}).await.unwrap();
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn in_one_join() {
         let balance = Arc::new(Mutex::new(100));
         tokio::join!(withdraw(Arc::clone(&balance)), withdraw(balance));
     }
