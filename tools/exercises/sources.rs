@@ -6,6 +6,9 @@
 #![allow(clippy::needless_pass_by_value, clippy::unused_self, reason = "a solution may need them")]
 #![allow(clippy::await_holding_lock, clippy::unused_async, reason = "these are bugs to fix")]
 
+// The broken program of `api-client` is not `Send`.
+use std::convert::identity as require_send;
+
 /// Declares the files of one exercise. `cargo fmt` does not follow a macro, so format them with
 /// `rustfmt docs/exercises/*/*.rs`.
 macro_rules! exercise {

@@ -1,7 +1,7 @@
 //! A shop sells tickets. While one customer's payment is slow, no other customer can buy.
 //!
 //! Fix `sell`, so that payments can run at the same time. A customer who pays must get a ticket,
-//! and a declined payment must not use one up.
+//! and a declined payment must not use one up. `pay` does not panic.
 
 use std::sync::Mutex;
 

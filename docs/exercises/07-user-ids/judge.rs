@@ -36,5 +36,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
             role("worker-2", || registry.id("grace")),
         ]);
         assert!(first != second, "both names get the ID {first}");
+        let later = [registry.id("grace"), registry.id("ada")];
+        assert!(later == [second, first], "a name gets another ID afterwards");
     });
 }

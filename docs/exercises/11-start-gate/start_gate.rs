@@ -17,7 +17,7 @@ impl Gate {
         self.opened.notify_one();
     }
 
-    /// Returns as soon as the gate is open.
+    /// Blocks until the gate is open.
     pub fn pass(&self) {
         let mut is_open = self.is_open.lock().unwrap();
         while !*is_open {

@@ -50,4 +50,6 @@ pub(crate) fn scenarios(judge: &mut Judge) {
             role("consumer", take_all),
         ]);
     });
+
+    judge.check("`main` puts an item while no consumer waits.", || Queue::default().put(1));
 }

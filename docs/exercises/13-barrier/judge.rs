@@ -9,20 +9,21 @@ use exercises::{Judge, Tally, note, role, together};
 use super::barrier::Barrier;
 
 pub(crate) fn scenarios(judge: &mut Judge) {
-    judge.check("Two workers run two rounds, and call `wait` after each.", || {
-        run_two_rounds(["worker-1", "worker-2"]);
+    judge.check("Two workers run four rounds, and call `wait` after each.", || {
+        run(4, ["worker-1", "worker-2"]);
     });
 
     judge.preemptions = 1;
     judge.check("Three workers run two rounds, and call `wait` after each.", || {
-        run_two_rounds(["worker-1", "worker-2", "worker-3"]);
+        run(2, ["worker-1", "worker-2", "worker-3"]);
     });
+    judge.check("A single worker runs two rounds.", || run(2, ["worker"]));
 }
 
 /// Starts a thread for each name. After each `wait`, all of them must have finished that round.
-fn run_two_rounds<const N: usize>(workers: [&str; N]) {
+fn run<const N: usize>(rounds: usize, workers: [&str; N]) {
     let barrier = Barrier::new(N);
-    let arrivals_per_round = [Tally::default(), Tally::default()];
+    let arrivals_per_round: Vec<_> = (0..rounds).map(|_| Tally::default()).collect();
     let work = || {
         for (round, arrivals) in (1..).zip(&arrivals_per_round) {
             note!("finishes round {round}");

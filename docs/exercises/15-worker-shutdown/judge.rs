@@ -4,7 +4,7 @@
 //! The runner compiles this file with the reader's `worker_shutdown.rs`. Each scenario runs under
 //! many thread schedules, and fails if one of them panics or deadlocks.
 
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 
 use exercises::{Judge, Tally, take_time};
 
@@ -26,5 +26,13 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         worker.shut_down();
 
         assert!(finished.get() == 2, "`shut_down` returns after {} of 2 jobs", finished.get());
+    });
+
+    judge.check("`main` submits a job, and waits for its message before the shutdown.", || {
+        let worker = Worker::start();
+        let (sender, receiver) = mpsc::sync_channel(0);
+        worker.submit(Box::new(move || sender.send(()).unwrap()));
+        receiver.recv().unwrap();
+        worker.shut_down();
     });
 }

@@ -29,7 +29,7 @@ impl Worker {
         self.jobs.send(job).unwrap();
     }
 
-    /// Returns when all jobs have run and the thread has ended.
+    /// Returns when all jobs have run.
     pub fn shut_down(self) {
         drop(self.jobs);
         self.thread.join().unwrap();

@@ -1,7 +1,7 @@
 //! A background worker runs the jobs that it is sent. Shutting it down hangs, even if it has
 //! nothing left to do.
 //!
-//! Fix `shut_down`.
+//! Fix `shut_down`. The jobs must still run in the background.
 
 use std::sync::mpsc::{self, Sender};
 use std::thread::{self, JoinHandle};
@@ -28,7 +28,7 @@ impl Worker {
         self.jobs.send(job).unwrap();
     }
 
-    /// Returns when all jobs have run and the thread has ended.
+    /// Returns when all jobs have run.
     pub fn shut_down(self) {
         self.thread.join().unwrap();
     }

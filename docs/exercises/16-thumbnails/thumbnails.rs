@@ -1,7 +1,8 @@
 //! A worker turns photos into thumbnails. The channels to it and from it are bounded, to save
 //! memory. It works for three photos, but hangs for four.
 //!
-//! Fix `make_thumbnails`, so that it works for any number of photos.
+//! Fix `make_thumbnails`, so that it works for any number of photos and keeps their order. You may
+//! change the channels.
 
 use std::sync::mpsc;
 use std::thread;

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use exercises::{Judge, Tally, note, until_others_wait};
+use exercises::{Judge, Tally, calm, note, until_others_wait};
 
 use super::retry_queue::send_all;
 
@@ -15,25 +15,30 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     judge.check(
         "There are three emails. The first two attempts to send the first one fail.",
         || {
-            let attempts = Arc::new([Tally::default(), Tally::default(), Tally::default()]);
-            let counts = Arc::clone(&attempts);
-            // Each email's text is its index in `attempts`.
-            let emails = ["0", "1", "2"].map(String::from).to_vec();
-
-            send_all(emails, move |email| {
-                let index: usize = email.parse().unwrap();
-                until_others_wait(); // An attempt takes long enough for the queue to fill.
-                let attempt = counts[index].increment();
-                let is_sent = index > 0 || attempt > 2;
-                note!("email {} {}", index + 1, if is_sent { "is sent" } else { "fails" });
-                is_sent
-            });
-
-            let attempts = attempts.each_ref().map(Tally::get);
-            assert!(
-                attempts == [3, 1, 1],
-                "the emails need [3, 1, 1] attempts, but get {attempts:?}"
-            );
+            send(&[3, 1, 1]);
         },
     );
+    judge.preemptions = 0;
+    judge.check("There are four emails, and each fails at least once.", || {
+        calm(|| send(&[2, 2, 3, 120]));
+    });
+}
+
+/// Sends one email for each number, which says how many attempts it needs.
+fn send(needed: &'static [usize]) {
+    let attempts: Arc<[_]> = needed.iter().map(|_| Tally::default()).collect();
+    let counts = Arc::clone(&attempts);
+    // Each email's text is its index in `attempts`.
+    let emails = (0..needed.len()).map(|index| index.to_string()).collect();
+
+    send_all(emails, move |email| {
+        let index: usize = email.parse().unwrap();
+        until_others_wait(); // An attempt takes long enough for the queue to fill.
+        let is_sent = counts[index].increment() >= needed[index];
+        note!("email {} {}", index + 1, if is_sent { "is sent" } else { "fails" });
+        is_sent
+    });
+
+    let attempts: Vec<_> = attempts.iter().map(Tally::get).collect();
+    assert!(attempts == needed, "the emails need {needed:?} attempts, but get {attempts:?}");
 }

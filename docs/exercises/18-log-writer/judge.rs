@@ -4,7 +4,7 @@
 //! The runner compiles this file with the reader's `log_writer.rs`. Each scenario runs under many
 //! thread schedules, and fails if one of them panics or deadlocks.
 
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 
 use exercises::{Judge, Tally, take_time};
 
@@ -26,5 +26,13 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         logger.close();
 
         assert!(written.get() == 2, "{} of 2 lines are written", written.get());
+    });
+
+    judge.check("`main` logs a line, and waits for the writer before it closes.", || {
+        let (sender, written) = mpsc::sync_channel(0);
+        let logger = Logger::start(move |line| sender.send(line).unwrap());
+        logger.log(String::new());
+        assert!(written.recv().is_ok(), "an empty line is not written");
+        logger.close();
     });
 }

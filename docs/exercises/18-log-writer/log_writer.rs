@@ -1,7 +1,7 @@
 //! A logger hands its lines to a background thread, which writes them. After a shutdown, the last
 //! lines are often missing.
 //!
-//! Fix the logger, so that `close` loses no line.
+//! Fix the logger, so that `close` loses no line. It must still write in the background, in order.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

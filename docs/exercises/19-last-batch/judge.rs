@@ -11,23 +11,16 @@ use exercises::{Judge, Signal, note, role, together};
 use super::last_batch::save_in_batches;
 
 pub(crate) fn scenarios(judge: &mut Judge) {
-    judge.check(
-        "An importer sends the rows 1 to 4. It sends row 4 only after the first batch is saved.",
-        || {
-            let batches = import(&[4]);
-            assert!(batches == [&[1, 2, 3][..], &[4]], "the saved batches are {batches:?}");
-        },
-    );
-
-    judge.check("An importer sends the rows 1 to 3.", || {
-        let batches = import(&[]);
-        assert!(batches == [[1, 2, 3]], "the saved batches are {batches:?}");
-    });
+    for last in [4, 3, 8] {
+        let description = format!(
+            "An importer sends the rows 1 to {last}. After row 3, it waits until a batch is saved."
+        );
+        judge.check(&description, move || import(last));
+    }
 }
 
-/// Sends the rows 1 to 3, waits until a batch is saved, and then sends `later_rows`. Returns all
-/// saved batches.
-fn import(later_rows: &[u32]) -> Vec<Vec<u32>> {
+/// Sends the rows 1 to 3, waits until a batch is saved, and then sends the others up to `last`.
+fn import(last: u32) {
     let (sender, receiver) = mpsc::channel();
     let saved = Signal::default();
     let mut batches = Vec::new();
@@ -42,13 +35,14 @@ fn import(later_rows: &[u32]) -> Vec<Vec<u32>> {
                 sender.send(row).unwrap();
             }
             saved.wait("for the first batch");
-            for row in later_rows {
-                sender.send(*row).unwrap();
+            for row in 4..=last {
+                sender.send(row).unwrap();
             }
             note!("closes the channel");
             drop(sender);
         }),
         role("batcher", || save_in_batches(receiver, save)),
     ]);
-    batches
+    let rows: Vec<_> = (1..=last).collect();
+    assert!(rows.chunks(3).eq(&batches), "the saved batches are {batches:?}");
 }

@@ -1,7 +1,7 @@
 //! Rows are saved to a database in batches of three, which is faster than saving each alone. When
 //! the import has ended, a row or two are sometimes missing.
 //!
-//! Fix `save_in_batches`.
+//! Fix `save_in_batches`. Only the last batch may have fewer than three rows.
 
 use std::mem;
 use std::sync::mpsc::Receiver;

@@ -6,7 +6,7 @@
 
 use std::sync::mpsc;
 
-use exercises::{Judge, calm, note, role, together};
+use exercises::{Judge, calm, note, role, together, until_others_wait};
 
 use super::slow_subscriber::Feed;
 
@@ -34,7 +34,8 @@ pub(crate) fn scenarios(judge: &mut Judge) {
             drop(feed.subscribe());
             let second = feed.subscribe();
             feed.publish(1);
-            assert!(second.recv() == Ok(1), "the second subscriber does not get the price");
+            until_others_wait();
+            assert!(second.try_recv() == Ok(1), "the second subscriber does not get the price");
         },
     );
 }
@@ -44,13 +45,14 @@ pub(crate) fn scenarios(judge: &mut Judge) {
 fn publish(prices: u32) {
     let mut feed = Feed::default();
     let stalled = feed.subscribe();
-    let active = feed.subscribe();
+    let active = &mut feed.subscribe();
     let (confirm, confirmations) = mpsc::channel();
+    let publisher = &mut feed;
 
     together([
         role("publisher", move || {
             for price in 1..=prices {
-                feed.publish(price);
+                publisher.publish(price);
                 confirmations.recv().unwrap();
             }
         }),
@@ -63,7 +65,13 @@ fn publish(prices: u32) {
         }),
     ]);
 
-    let queued = stalled.try_iter().count();
+    // A backlog outside the channel shows only once the subscriber reads and the feed goes on.
+    let mut queued = 0;
+    for _ in 0..prices {
+        queued += stalled.try_iter().filter(|price| *price > 0).count();
+        feed.publish(0);
+        until_others_wait();
+    }
     assert!(
         queued < MANY_PRICES as usize,
         "all {queued} prices are kept in memory for the first subscriber"

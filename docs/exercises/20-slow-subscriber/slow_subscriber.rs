@@ -2,7 +2,7 @@
 //! nothing more.
 //!
 //! Fix `publish`. A subscriber that keeps up must get every price. One that falls behind or leaves
-//! may miss prices, but must not block the feed or use more and more memory.
+//! may miss prices, but must not block the feed, which must keep fewer than 200 prices for it.
 
 use std::sync::mpsc::{self, Receiver, SyncSender};
 

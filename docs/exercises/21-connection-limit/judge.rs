@@ -4,9 +4,12 @@
 //! The runner compiles this file with the reader's `connection_limit.rs`. Each scenario runs under
 //! many thread schedules, and fails if one of them panics or deadlocks.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Barrier;
 
-use exercises::{Judge, Tally, calm, note, role, take_time, together};
+use exercises::{
+    Judge, Tally, calm, catch_handler_panic, handler_panics, note, role, take_time, together,
+    until_others_wait,
+};
 
 use super::connection_limit::Limit;
 
@@ -30,22 +33,21 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         },
     );
 
-    judge.check(
-        "There is one connection. The first request panics, and its caller catches the panic. \
-         Then comes a second request.",
-        || {
-            let limit = Limit::new(1);
-            _ = catch_unwind(AssertUnwindSafe(|| limit.run(|| panic!("a bug in the request"))));
-            let second = limit.run(|| Ok(OK_STATUS));
-            assert!(second == Ok(OK_STATUS), "the second request fails");
-        },
-    );
+    judge.check("There is one connection. Alice's request panics, and Bob's succeeds.", || {
+        let limit = Limit::new(1);
+        let bob = || assert!(limit.run(|| Ok(OK_STATUS)).is_ok(), "Bob's request fails");
+        together([role("alice", || run_panicking(&limit)), role("bob", bob)]);
+    });
 
     judge.check(
-        "There is one connection. After a first request, Alice and Bob each make one.",
+        "There is one connection. After a success, an error and a panic, two requests come.",
         || {
             let limit = Limit::new(1);
-            calm(|| limit.run(|| Ok(OK_STATUS))).unwrap();
+            calm(|| {
+                _ = limit.run(|| Ok(OK_STATUS));
+                _ = limit.run(|| Err("timeout".to_owned()));
+                run_panicking(&limit);
+            });
             let open = Tally::default();
             let request = || {
                 let now_open = open.increment();
@@ -60,4 +62,21 @@ pub(crate) fn scenarios(judge: &mut Judge) {
             ]);
         },
     );
+
+    judge.preemptions = 0;
+    judge.check("There are two connections and four requests, which end only in pairs.", || {
+        let limit = Limit::new(2);
+        let both_open = Barrier::new(2);
+        let request = || {
+            until_others_wait();
+            both_open.wait();
+            Ok(OK_STATUS)
+        };
+        let callers = ["alice", "bob", "carol", "dave"];
+        _ = together(callers.map(|name| role(name, || limit.run(request))));
+    });
+}
+
+fn run_panicking(limit: &Limit) {
+    _ = catch_handler_panic(|| limit.run(|| handler_panics("the request")));
 }

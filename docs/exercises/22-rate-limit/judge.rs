@@ -12,18 +12,18 @@ use exercises::{Judge, calm, note, role, together};
 use super::rate_limit::RateLimiter;
 
 const LIMIT: usize = 2;
-const WINDOW_SECONDS: u64 = 60;
+const WINDOW_SECONDS: f64 = 60.0;
 
 pub(crate) fn scenarios(judge: &mut Judge) {
     judge.check(
         "Two requests come 59 seconds after the start, and two more at 61 seconds.",
         || {
-            requests_at(&[59, 59, 61, 61]);
+            requests_at(&[59.0, 59.0, 61.0, 61.0]);
         },
     );
 
     judge.check("Requests come at irregular times.", || {
-        requests_at(&[1, 50, 55, 62, 63, 100, 111, 112, 300, 300, 300]);
+        requests_at(&[1.5, 50.0, 55.0, 61.25, 61.75, 63.0, 111.0, 112.0, 300.0, 300.0, 300.0]);
     });
 
     judge.check("One request has been allowed. Then two workers ask at the same time.", || {
@@ -37,12 +37,12 @@ pub(crate) fn scenarios(judge: &mut Judge) {
 }
 
 /// Makes a request at each of these simulated times since the start, and checks every answer.
-fn requests_at(seconds: &[u64]) {
+fn requests_at(seconds: &[f64]) {
     let limiter = RateLimiter::start();
     let mut allowed = Vec::new();
-    let mut before = 0;
+    let mut before = 0.0;
     for &now in seconds {
-        thread::sleep(Duration::from_secs(now - before));
+        thread::sleep(Duration::from_secs_f64(now - before));
         before = now;
         allowed.retain(|earlier| now - earlier < WINDOW_SECONDS);
 

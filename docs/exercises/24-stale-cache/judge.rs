@@ -24,21 +24,26 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     );
 
     judge.check(
-        "A customer's query is slow, and ends only after `invalidate` has returned.",
+        "A customer's query is slow, and ends only after `invalidate` has returned twice.",
         || {
             let cache = Cache::default();
+            let started = Signal::default();
             let invalidated = Signal::default();
             let slow_query = || {
+                started.set();
                 invalidated.wait("for the slow query");
                 10
             };
             together([
                 role("customer", || _ = cache.get(slow_query)),
                 role("owner", || {
+                    started.wait("for the query to start");
+                    cache.invalidate();
                     cache.invalidate();
                     invalidated.set();
                 }),
             ]);
+            assert!(cache.get(|| 15) == 15, "the cache keeps the result of the slow query");
         },
     );
 }
@@ -67,7 +72,8 @@ fn ask_during_change(owner: Owner) {
             note!("sets the price in the database to 15");
             cache.invalidate();
             if matches!(owner, Owner::ChangesAndAsks) {
-                cache.get(query);
+                let price = cache.get(query);
+                assert!(price == 15, "the cache returns {price} after the invalidation");
             }
         }),
     ]);

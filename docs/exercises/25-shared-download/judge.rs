@@ -23,6 +23,9 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     judge.check("Alice and Bob need the file, and the download succeeds.", || {
         get_together(["alice", "bob"], 0);
     });
+    judge.check("Three threads need the file. The first two downloads fail.", || {
+        get_together(["alice", "bob", "carol"], 2);
+    });
 }
 
 /// Lets a thread for each name call `get`. The first `failures` downloads fail.

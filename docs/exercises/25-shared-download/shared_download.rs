@@ -1,7 +1,7 @@
 //! Many threads need the same file. The first one downloads it, and the others wait for the result.
 //! If that download fails, they wait forever.
 //!
-//! Fix `get`. After a failure, the next caller should try again.
+//! Fix `get`. After a failure, the next caller should try again. `download` does not panic.
 
 use std::sync::{Condvar, Mutex};
 

@@ -1,7 +1,7 @@
 //! A travel agency books a flight with an airline and a room with a hotel. When the hotel is full,
 //! the trip is refused, but the seat stays booked.
 //!
-//! Fix `book_trip`, so that it books both or neither.
+//! Fix `book_trip`, so that it books both or neither. It may refuse only if one of them is full.
 
 /// An airline or a hotel. Each runs on its own machine, and serves other customers too.
 pub trait Service {

@@ -2,7 +2,8 @@
 //! case its owner has crashed. Yet a node that was paused has overwritten the data of the next
 //! owner.
 //!
-//! Fix it. Once a new owner has written, the storage must ignore earlier owners.
+//! Fix it. Once a new owner has written, the storage must ignore earlier owners. Until then it must
+//! accept their writes. The machines' clocks cannot be trusted.
 
 use std::sync::Mutex;
 use std::time::{Duration, Instant};

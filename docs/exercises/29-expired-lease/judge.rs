@@ -43,6 +43,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         let mut service = LockService::default();
         let storage = Storage::default();
         let lease = service.acquire().expect("the node does not get the lease");
+        thread::sleep(Duration::from_secs(59));
         assert!(service.acquire().is_none(), "a second node gets the lease too");
         for text in ["first", "second"] {
             storage.write(&lease, text.to_owned());

@@ -1,7 +1,8 @@
 //! In Raft, time is divided into numbered terms. A candidate becomes the leader of a term if a
 //! majority of the nodes vote for it. Here, two candidates sometimes win the same term.
 //!
-//! Fix `request_vote`. A candidate whose answer was lost asks again, and must get the same answer.
+//! Fix `request_vote`. The first candidate of a term must get the vote, also if the answer was lost
+//! and it asks again. A node that has voted in a later term may always refuse.
 
 use std::sync::Mutex;
 

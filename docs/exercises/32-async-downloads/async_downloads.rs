@@ -1,7 +1,9 @@
 //! The tasks of a crawler download pages and add them to a shared list. Although they are async,
 //! only one download runs at a time.
 //!
-//! Fix `fetch`, so that the downloads overlap. Each call must still get an index of its own.
+//! Fix `fetch`, so that the downloads overlap. Each call must still get an index of its own. A
+//! download that panics or is cancelled may leave an index unused, but must not affect the others.
+//! The future must be `Send`, and must wait without polling in a loop or blocking its thread.
 
 use tokio::sync::Mutex;
 

@@ -4,9 +4,17 @@
 //! The runner compiles this file with the reader's `async_downloads.rs`. Each scenario runs under
 //! many thread schedules, and fails if one of them panics or deadlocks.
 
-use exercises::{Judge, Signal, block_on, role, together};
+use std::future::pending;
+
+use exercises::{
+    Judge, block_on, catch_handler_panic, handler_panics, note, role, take_time, together,
+    until_tasks_wait,
+};
+use tokio::sync::Notify;
+use tokio::time::{Duration, timeout};
 
 use super::async_downloads::Crawler;
+use crate::require_send;
 
 pub(crate) fn scenarios(judge: &mut Judge) {
     judge.check(
@@ -14,17 +22,21 @@ pub(crate) fn scenarios(judge: &mut Judge) {
          second task has finished.",
         || {
             let crawler = Crawler::default();
-            let second_is_done = Signal::default();
+            let second_is_done = Notify::new();
             let slow_download = async {
-                second_is_done.wait("for the slow download");
+                take_time();
+                note!("waits for the slow download");
+                second_is_done.notified().await;
                 "slow".to_owned()
             };
 
             let indices = together([
-                role("task-1", || block_on(crawler.fetch(slow_download))),
+                role("task-1", || block_on(require_send(crawler.fetch(slow_download)))),
                 role("task-2", || {
                     let index = block_on(crawler.fetch(async { "fast".to_owned() }));
-                    second_is_done.set();
+                    until_tasks_wait();
+                    assert!(block_on(crawler.page(index)) == "fast", "the fast page is missing");
+                    second_is_done.notify_one();
                     index
                 }),
             ]);
@@ -41,10 +53,19 @@ pub(crate) fn scenarios(judge: &mut Judge) {
             assert_has_pages(&crawler, indices, pages);
         });
     }
+    judge.check("One download panics, and one is cancelled. Then two more succeed.", || {
+        let crawler = Crawler::default();
+        let panicking = crawler.fetch(async { handler_panics("the download") });
+        _ = catch_handler_panic(|| block_on(panicking));
+        _ = block_on(timeout(Duration::from_secs(1), crawler.fetch(pending())));
+        let pages = ["news", "sports"];
+        let indices = pages.map(|page| block_on(crawler.fetch(async { page.to_owned() })));
+        assert_has_pages(&crawler, indices, pages);
+    });
 }
 
 fn assert_has_pages(crawler: &Crawler, indices: [usize; 2], expected: [&str; 2]) {
     assert!(indices[0] != indices[1], "both pages get the index {}", indices[0]);
-    let pages = indices.map(|index| block_on(crawler.page(index)));
+    let pages = indices.map(|index| block_on(require_send(crawler.page(index))));
     assert!(pages == expected, "the indices lead to the pages {pages:?}");
 }

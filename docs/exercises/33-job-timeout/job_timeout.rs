@@ -3,7 +3,8 @@
 //! finished.
 //!
 //! Fix `run_next`. It must start one job as soon as that arrives, and return as soon as it has
-//! finished. If the queue is closed, it may return early.
+//! finished. If the queue is closed and empty, it may return early. The future must be `Send`, and
+//! must wait without polling in a loop or blocking its thread.
 
 use std::time::Duration;
 

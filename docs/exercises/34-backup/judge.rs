@@ -4,14 +4,16 @@
 //! The runner compiles this file with the reader's `backup.rs`. Each scenario runs under many
 //! thread schedules, and fails if one of them panics or deadlocks.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
-use exercises::tokio_api::task::tasks_may_panic;
-use exercises::{Judge, Tally, block_on, note, take_time};
-use tokio::sync::Barrier;
+use exercises::{
+    Judge, Tally, block_on, calm, catch_handler_panic, handler_panics, note, role, take_time,
+    together, until_tasks_wait,
+};
+use tokio::sync::{Barrier, oneshot};
 
 use super::backup::back_up;
+use crate::require_send;
 
 const FILES: usize = 3;
 
@@ -36,14 +38,24 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         }
     }
     judge.check("There is nothing to upload.", || run(&[]));
+    judge.check("There is one upload, which takes very long.", || {
+        let (end, ended) = oneshot::channel();
+        let uploads = vec![async { ended.await.unwrap() }];
+        let backup = || block_on(require_send(back_up(uploads))).unwrap();
+        let server = || {
+            until_tasks_wait();
+            _ = end.send(Ok(()));
+        };
+        together([role("backup", backup), role("server", server)]);
+    });
+    judge.preemptions = 0;
+    judge.check("There are 70 uploads. All start, and then all fail.", || {
+        calm(|| run(&[Upload::Fails; 70]));
+    });
 }
 
 fn run(uploads: &[Upload]) {
     let count = uploads.len();
-    let has_panic = uploads.contains(&Upload::Panics);
-    if has_panic {
-        tasks_may_panic();
-    }
     let all_started = Arc::new(Barrier::new(count));
     let ended = Arc::new(Tally::default());
     let start = |(file, &upload)| {
@@ -57,10 +69,7 @@ fn run(uploads: &[Upload]) {
             let result = match upload {
                 Upload::Succeeds => Ok(()),
                 Upload::Fails => Err("disk full".to_owned()),
-                Upload::Panics => {
-                    note!("upload {file} panics");
-                    panic!("a bug in the upload");
-                }
+                Upload::Panics => handler_panics(&format!("upload {file}")),
             };
             note!("upload {file} ends with {result:?}");
             result
@@ -68,15 +77,12 @@ fn run(uploads: &[Upload]) {
     };
     let backup = back_up((1..).zip(uploads).map(start).collect());
 
-    let result = if has_panic {
-        let caught = catch_unwind(AssertUnwindSafe(|| block_on(backup)));
-        caught.unwrap_or_else(|_| panic!("`back_up` panics instead of returning an error"))
-    } else {
-        block_on(backup)
-    };
+    let caught = catch_handler_panic(|| block_on(backup));
+    let result =
+        caught.unwrap_or_else(|_| panic!("`back_up` panics instead of returning an error"));
 
     let ended = ended.get();
     assert!(ended == count, "`back_up` returns when {ended} of {count} uploads have ended");
-    let must_fail = has_panic || uploads.contains(&Upload::Fails);
+    let must_fail = uploads.iter().any(|upload| *upload != Upload::Succeeds);
     assert!(result.is_err() == must_fail, "`back_up` returns {result:?}");
 }

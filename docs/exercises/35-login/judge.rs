@@ -6,11 +6,14 @@
 
 use std::sync::Arc;
 
-use exercises::tokio_api::task::is_any_task_running;
-use exercises::{Judge, Signal, block_on, note, until_others_wait};
+use exercises::{
+    Judge, Signal, block_on, catch_handler_panic, handler_panics, note, threads_may_panic,
+    until_tasks_wait,
+};
 use tokio::sync::Notify;
 
 use super::login::log_in;
+use crate::require_send;
 
 pub(crate) fn scenarios(judge: &mut Judge) {
     for (password, is_right) in [("secret", true), ("guess", false)] {
@@ -23,6 +26,12 @@ pub(crate) fn scenarios(judge: &mut Judge) {
             },
         );
     }
+    judge.check("A user logs in, and the hashing panics.", || {
+        threads_may_panic();
+        let login = require_send(log_in("guess".to_owned(), 0, |_| handler_panics("`hash`")));
+        let result = catch_handler_panic(|| block_on(login));
+        assert!(!matches!(result, Ok(true)), "the user is logged in without a hash");
+    });
 }
 
 /// Runs a login and another request on one thread, and returns the result of the login.
@@ -37,13 +46,9 @@ fn log_in_during_request(password: &str) -> bool {
     let hashing_started = Arc::clone(&hashing_started);
     let answered = Arc::clone(&answered);
     let hash = move |password: &str| {
-        until_others_wait();
-        assert!(
-            !is_any_task_running(),
-            "a spawned task runs on the runtime's thread too, and blocks it"
-        );
         hashing_started.notify_one();
         answered.wait("for the hash");
+        until_tasks_wait();
         u64::from(password == "secret")
     };
 

@@ -1,8 +1,9 @@
 //! On a TCP connection, each message is sent as two bytes for its length and then its content. The
 //! tests on one machine pass, but in production some messages arrive cut off, and garbage follows.
 //!
-//! Fix `read_message`. It must return a message as soon as that is complete, and an error if a
-//! read fails or the connection closes in the middle of a message.
+//! Fix `read_message`. It must return a message as soon as that is complete, and an error if a read
+//! fails or the connection closes in the middle of a message. It need not be cancel safe. The
+//! future must be `Send`, and must wait without polling in a loop or blocking its thread.
 
 use std::io;
 

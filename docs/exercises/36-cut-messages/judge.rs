@@ -4,9 +4,10 @@
 //! The runner compiles this file with the reader's `cut_messages.rs`. Each scenario runs under many
 //! thread schedules, and fails if one of them panics or deadlocks.
 
-use exercises::{Judge, Socket, block_on, socket};
+use exercises::{Judge, Socket, block_on, role, socket, together, until_tasks_wait};
 
 use super::cut_messages::read_message;
+use crate::require_send;
 
 pub(crate) fn scenarios(judge: &mut Judge) {
     judge.check("The message 'hello' arrives in two packets.", || {
@@ -37,28 +38,39 @@ pub(crate) fn scenarios(judge: &mut Judge) {
             assert_reads([bytes], &["an error"]);
         });
     }
-    judge.check("The connection is reset before a message, so a read fails.", || {
-        let (_, mut socket) = socket();
-        socket.ends_with_reset = true;
-        assert_next(&mut socket, "an error");
-    });
+    for bytes in [&b""[..], b"\0", b"\0\x05hel"] {
+        judge.check("The connection is reset, so a read fails.", move || {
+            let (network, mut socket) = socket();
+            network.send(bytes).unwrap();
+            drop(network);
+            socket.ends_with_reset = true;
+            assert_next(&mut socket, "an error");
+        });
+    }
 }
 
-/// Sends the packets and closes the connection. Then checks what each `read_message` returns.
-fn assert_reads(packets: impl IntoIterator<Item = &'static [u8]>, expected_results: &[&str]) {
+/// Sends the packets slowly and closes the connection, and checks what each `read_message` returns.
+fn assert_reads(
+    packets: impl IntoIterator<Item = &'static [u8]> + Send,
+    expected_results: &[&str],
+) {
     let (network, mut socket) = socket();
-    for packet in packets {
-        network.send(packet).unwrap();
-    }
-    drop(network);
-
-    for expected in expected_results {
-        assert_next(&mut socket, expected);
-    }
+    let sender = move || {
+        for packet in packets {
+            until_tasks_wait();
+            _ = network.send(packet);
+        }
+    };
+    let reader = || {
+        for expected in expected_results {
+            assert_next(&mut socket, expected);
+        }
+    };
+    together([role("reader", reader), role("sender", sender)]);
 }
 
 fn assert_next(socket: &mut Socket, expected: &str) {
-    let result = match block_on(read_message(socket)) {
+    let result = match block_on(require_send(read_message(socket))) {
         Ok(Some(message)) => message.escape_ascii().to_string(),
         Ok(None) => "the end".to_owned(),
         Err(_) => "an error".to_owned(),

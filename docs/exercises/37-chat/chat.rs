@@ -3,7 +3,8 @@
 //!
 //! Fix `run`. It must show each line when it is complete, and each notice at once, even if a line
 //! has only partly arrived. The text is UTF-8, and the last line may end without a newline. If a
-//! read fails, it must return the error.
+//! read fails, it must return the error. The channel of the notices may close at any time. The
+//! future must be `Send`, and must wait without polling in a loop or blocking its thread.
 
 use std::io;
 

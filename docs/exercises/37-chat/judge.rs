@@ -4,10 +4,11 @@
 //! The runner compiles this file with the reader's `chat.rs`. Each scenario runs under many thread
 //! schedules, and fails if one of them panics or deadlocks.
 
-use exercises::{Judge, block_on, note, role, socket, together, until_others_wait};
+use exercises::{Judge, block_on, note, role, socket, together, until_tasks_wait};
 use tokio::sync::mpsc;
 
 use super::chat::run;
+use crate::require_send;
 
 pub(crate) fn scenarios(judge: &mut Judge) {
     judge.spawned_threads = "task";
@@ -58,18 +59,18 @@ fn chat(packets: &[&'static [u8]], expected: &[&str]) {
         let (last, earlier) = packets.split_last().unwrap();
         for packet in earlier {
             _ = server.send(packet);
-            until_others_wait();
+            until_tasks_wait();
             note!("a notice arrives");
             _ = notify.try_send("notice".to_owned());
-            until_others_wait();
+            until_tasks_wait();
         }
         drop(notify);
-        until_others_wait();
+        until_tasks_wait();
         _ = server.send(last);
     };
 
     together([
-        role("client", || block_on(run(socket, notices, show)).unwrap()),
+        role("client", || block_on(require_send(run(socket, notices, show))).unwrap()),
         role("outside", others),
     ]);
 

@@ -4,11 +4,15 @@
 //! The runner compiles this file with the reader's `mailer.rs`. Each scenario runs under many
 //! thread schedules, and fails if one of them panics or deadlocks.
 
-use exercises::{Judge, Tally, block_on, note, role, take_time, together, until_others_wait};
+use exercises::{
+    HAS_SELECTED_FAIRLY, Judge, Tally, block_on, note, role, take_time, together, until_tasks_wait,
+};
 use tokio::sync::{Notify, mpsc};
 use tokio::task::yield_now;
+use tokio::time::{Duration, sleep};
 
 use super::mailer::run;
+use crate::require_send;
 
 /// A mailer that has sent this number of mails is taken to go on forever.
 const TOO_MANY: usize = 10;
@@ -23,15 +27,32 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         block_on(run(queue, sent.notified(), async |_| sent.notify_one()));
     });
     judge.check("A handler reserves capacity before the stop, and uses it afterwards.", reserve);
-    judge.check("All senders are dropped, and the stop comes later.", || {
-        let (_, queue) = mpsc::channel(1);
+    for (senders, are_kept) in [("are dropped", false), ("stay idle", true)] {
+        judge.check(&format!("All senders {senders}, and the stop comes later."), move || {
+            let (sender, queue) = mpsc::channel(1);
+            let _sender = are_kept.then_some(sender);
+            let stop = Notify::new();
+            let signal = || {
+                until_tasks_wait();
+                stop.notify_one();
+            };
+            let mailer = || block_on(require_send(run(queue, stop.notified(), async |_| {})));
+            together([role("mailer", mailer), role("signal", signal)]);
+        });
+    }
+    judge.check("The shop is stopped during the first mail, and its queue is never empty.", || {
+        let (sender, queue) = mpsc::channel(1);
+        sender.try_send(1).unwrap();
         let stop = Notify::new();
-        let signal = || {
-            until_others_wait();
+        let send = async |mail| {
             stop.notify_one();
+            if mail < TOO_MANY {
+                _ = sender.try_send(mail + 1);
+            } else {
+                assert!(HAS_SELECTED_FAIRLY.get(), "the mails keep `run` from noticing the stop");
+            }
         };
-        let mailer = || block_on(run(queue, stop.notified(), async |_| {}));
-        together([role("mailer", mailer), role("signal", signal)]);
+        block_on(run(queue, stop.notified(), send));
     });
 }
 
@@ -42,11 +63,13 @@ fn reserve() {
     let permit = sender.try_reserve().unwrap();
     let sent = Tally::default();
     let handler = || {
-        until_others_wait();
+        until_tasks_wait();
         note!("uses its permit for mail 2");
         permit.send(2);
     };
     let send = async |mail| {
+        assert!(sender.is_closed() || mail == 1, "the queue stays open after the stop");
+        sleep(Duration::from_hours(1)).await;
         note!("has sent mail {mail}");
         sent.increment();
     };
@@ -57,7 +80,7 @@ fn reserve() {
 
     together([role("mailer", mailer), role("handler", handler)]);
 
-    assert!(sent.get() == 2, "`run` returns without waiting for the reserved mail");
+    assert!(sent.get() == 2, "`run` returns without waiting for a slow or reserved mail");
 }
 
 /// If the shop `is_busy`, it queues another mail whenever one is sent after the stop.

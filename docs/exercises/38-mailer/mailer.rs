@@ -1,9 +1,11 @@
 //! A web shop puts mails into a queue, and a task sends them. Whenever the shop is restarted, a few
 //! customers get no mail, although the queue had accepted it.
 //!
-//! Fix `run`. Once `stop` has completed, it must refuse new mails, send each accepted one exactly
-//! once, and return. A mail is also accepted if a handler has called `reserve` and is still writing
-//! it. The request handlers may drop their senders before the stop, or keep them for much longer.
+//! Fix `run`. Once `stop` has completed, it may first finish the mail that it is sending. Then it
+//! must refuse new mails, send each accepted one exactly once, and return. A mail is also accepted
+//! if a handler has called `reserve` and is still writing it. The request handlers may drop their
+//! senders before the stop, or keep them for much longer. The future must be `Send`, and must wait
+//! without polling in a loop or blocking its thread.
 
 use tokio::sync::mpsc::Receiver;
 

@@ -2,7 +2,9 @@
 //! one request at a time. With two concurrent requests, the whole program hangs.
 //!
 //! Fix `token`. Concurrent requests must share one login, whether they run on one thread or on
-//! several. A request may be cancelled at any await.
+//! several. A request may be cancelled at any await, and `log_in` may panic. The next request then
+//! logs in instead. The future must be `Send`, and must wait without polling in a loop or blocking
+//! its thread.
 
 use std::sync::Mutex;
 

@@ -1,15 +1,20 @@
-//! Judges the exercise `api-client`: concurrent requests must share one login, and a cancelled
-//! request must not hold up the next.
+//! Judges the exercise `api-client`: concurrent requests must share one login, and one that is
+//! cancelled or panics must not hold up the next.
 //!
 //! The runner compiles this file with the reader's `api_client.rs`. Each scenario runs under many
 //! thread schedules, and fails if one of them panics or deadlocks.
 
 use std::time::Duration;
 
-use exercises::{Judge, Tally, block_on, note, role, take_time, together, until_others_wait};
+use exercises::{
+    Judge, Signal, Tally, block_on, catch_handler_panic, handler_panics, note, role, take_time,
+    together, until_tasks_wait,
+};
+use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use super::api_client::Client;
+use crate::require_send;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -38,6 +43,62 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     });
 
     judge.check("Two requests run on two threads.", two_threads);
+
+    judge.preemptions = 0;
+    for (verb, login) in [
+        ("succeeds", Login::Succeeds),
+        ("panics", Login::Panics),
+        ("is cancelled", Login::IsCancelled),
+    ] {
+        let description = format!("Two tasks wait for the slow login of a third, which {verb}.");
+        judge.check(&description, move || slow_login(login));
+    }
+}
+
+/// How a slow login ends.
+#[derive(Clone, Copy, PartialEq)]
+enum Login {
+    Succeeds,
+    Panics,
+    IsCancelled,
+}
+
+fn slow_login(login: Login) {
+    let client = Client::default();
+    let started = Signal::default();
+    let end = Notify::new();
+    let cancel = Notify::new();
+    let log_in = async || {
+        started.set();
+        end.notified().await;
+        if login == Login::Panics {
+            handler_panics("the login");
+        }
+        "first".to_owned()
+    };
+    let first = async || {
+        tokio::select! {
+            _ = client.token(log_in) => {}
+            () = cancel.notified() => note!("is cancelled"),
+        }
+    };
+    let later = || {
+        started.wait("for the first login to start");
+        let token = block_on(require_send(client.token(async || "second".to_owned())));
+        let expected = if login == Login::Succeeds { "first" } else { "second" };
+        assert!(token == expected, "a request gets {token:?}, not the {expected} login's token");
+    };
+    let outside = || {
+        until_tasks_wait();
+        let event = if login == Login::IsCancelled { &cancel } else { &end };
+        event.notify_one();
+    };
+    together([
+        role("request-1", || _ = catch_handler_panic(|| block_on(first()))),
+        role("request-2", later),
+        role("request-3", later),
+        role("outside", outside),
+    ]);
 }
 
 fn two_threads() {
@@ -57,7 +118,7 @@ fn two_threads() {
         ended.increment();
     };
     let observer = || {
-        until_others_wait();
+        until_tasks_wait();
         assert!(ended.get() == 2, "a request misses the end of the login, and waits forever");
     };
     together([role("request-1", request), role("request-2", request), role("judge", observer)]);

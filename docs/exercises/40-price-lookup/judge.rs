@@ -6,11 +6,12 @@
 
 use std::time::Duration;
 
-use exercises::{Judge, Signal, block_on, note, role, together};
+use exercises::{Judge, Signal, block_on, note, role, together, until_tasks_wait};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::price_lookup::Client;
+use crate::require_send;
 
 const PRICES: [(&str, u32); 2] = [("tea", 2), ("cake", 4)];
 const COFFEE_PRICE: u32 = 3;
@@ -38,18 +39,21 @@ fn look_up(timeouts_before: usize, timeouts_after: usize) {
     let (reply, replies) = mpsc::channel(timeouts_before + timeouts_after + PRICES.len());
     let may_reply_once = Signal::default();
     let recovered = Signal::default();
-    let server = async {
+    let server = || {
         let mut signal = &may_reply_once;
-        while let Some(item) = received.recv().await {
+        while let Some(item) = block_on(received.recv()) {
             signal.wait("until it recovers");
             signal = &recovered;
+            if item == "tea" {
+                until_tasks_wait(); // This reply is slow too, but its caller has no timeout.
+            }
             let listed = PRICES.into_iter().find(|(name, _)| *name == item);
             let price = listed.map_or(COFFEE_PRICE, |(_, price)| price);
             note!("answers that {item} costs {price}");
             _ = reply.try_send(price);
         }
     };
-    let shop = async {
+    let shop = async || {
         let mut client = Client::new(requests, replies);
         for (timeouts, signal) in [(timeouts_before, &may_reply_once), (timeouts_after, &recovered)]
         {
@@ -60,10 +64,10 @@ fn look_up(timeouts_before: usize, timeouts_after: usize) {
             signal.set();
         }
         for (item, expected) in PRICES {
-            let price = client.price(item).await;
+            let price = require_send(client.price(item)).await;
             assert!(price == expected, "the price of {item} is {price} instead of {expected}");
         }
     };
 
-    together([role("shop", || block_on(shop)), role("server", || block_on(server))]);
+    together([role("shop", || block_on(shop())), role("server", server)]);
 }

@@ -3,7 +3,8 @@
 //! wrong.
 //!
 //! Fix the client. Any number of calls may be cancelled, each at any await. The client cannot
-//! change the protocol, or open another connection.
+//! change the protocol, or open another connection. The future must be `Send`, and must wait
+//! without polling in a loop or blocking its thread.
 
 use tokio::sync::mpsc::{Receiver, Sender};
 

@@ -1,9 +1,10 @@
 //! A server handles two requests at a time. Its queue is bounded, so that clients have to wait when
 //! it is busy. Yet under load no client ever waits, and the server runs out of memory.
 //!
-//! Fix `serve`, so that the requests that cannot start yet stay in the queue. The next one must
-//! start as soon as any has ended. When the queue closes, every request must still run to its end,
-//! and `serve` must return.
+//! Fix `serve`, so that the requests that cannot start yet stay in the queue, except for one that
+//! it may hold ready. The next one must start as soon as any has ended, even with a panic. When the
+//! queue closes, every request must still run to its end, and `serve` must return, before or after
+//! that. The future must be `Send`, and must wait without polling in a loop or blocking its thread.
 
 use std::sync::Arc;
 

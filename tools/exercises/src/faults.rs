@@ -1,11 +1,12 @@
-//! What real machines do and the checker does not: spurious wakeups, and clocks that disagree.
+//! What real machines do and the checker does not: spurious wakeups, long waits, and clocks that
+//! disagree.
 //!
-//! [`Condvar`] and [`SystemTime`] replace those of `std` in the reader's file. A judge decides when
-//! they misbehave, so they add no schedules.
+//! [`Condvar`], [`yield_now`] and [`SystemTime`] replace those of `std` in the reader's file. A
+//! judge decides when they misbehave, so they add no schedules.
 
 use std::cell::Cell;
 use std::ops::{Add, Deref, Sub};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{LockResult, PoisonError, mpsc};
 use std::time::Duration;
 
@@ -16,10 +17,23 @@ use interleave::time::Instant;
 /// The date at the start of a run, as the time since 1970.
 const START_DATE: Duration = Duration::from_hours(500_000);
 
-/// The number of calls of [`Condvar::wait`] that will still return without a notification.
-static SPURIOUS_WAKEUPS: AtomicUsize = AtomicUsize::new(0);
+/// The number of spurious wakeups in a run that has any. With one, two `if`s would pass for a loop.
+const SPURIOUS_WAKEUPS: usize = 3;
+
+/// Threads that yield this often in one run are taken to wait in a loop.
+const MAX_YIELDS: usize = 1_000;
+
+/// A condition under which a scenario is repeated.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Fault {
+    /// The first calls of [`Condvar::wait`] return without a notification.
+    SpuriousWakeups,
+    /// Slow work lasts until the other threads block, and yielding lets none of them run.
+    LongWaits,
+}
 
 static HAS_WAITED: AtomicBool = AtomicBool::new(false);
+static HAS_YIELDED: AtomicBool = AtomicBool::new(false);
 
 thread_local! {
     /// The instant at which the system clock shows [`START_DATE`]. The threads of a scenario run on
@@ -27,11 +41,15 @@ thread_local! {
     static START: Cell<Instant> = Cell::new(Instant::now());
     /// How far the system clock has been set back in this run.
     static SET_BACK: Cell<Duration> = const { Cell::new(Duration::ZERO) };
+    pub(crate) static FAULT: Cell<Option<Fault>> = const { Cell::new(None) };
+    /// The number of waits or yields that the fault has affected in this run.
+    static AFFECTED: Cell<usize> = const { Cell::new(0) };
 }
 
-/// Starts a run, in which the first calls of [`Condvar::wait`] may be made to wake spuriously.
-pub(crate) fn start_run(spurious_wakeups: usize) {
-    SPURIOUS_WAKEUPS.store(spurious_wakeups, SeqCst);
+/// Starts a run, with or without a fault.
+pub(crate) fn start_run(fault: Option<Fault>) {
+    FAULT.set(fault);
+    AFFECTED.set(0);
     START.set(Instant::now());
     SET_BACK.set(Duration::ZERO);
 }
@@ -39,6 +57,25 @@ pub(crate) fn start_run(spurious_wakeups: usize) {
 /// Returns whether [`Condvar::wait`] was called since the last call of this function.
 pub(crate) fn take_has_waited() -> bool {
     HAS_WAITED.swap(false, SeqCst)
+}
+
+/// Returns whether [`yield_now`] was called since the last call of this function.
+pub(crate) fn take_has_yielded() -> bool {
+    HAS_YIELDED.swap(false, SeqCst)
+}
+
+/// Lets other threads run, except in a run that looks for busy waiting.
+pub fn yield_now() {
+    if FAULT.get() != Some(Fault::LongWaits) {
+        HAS_YIELDED.store(true, SeqCst);
+        return interleave::thread::yield_now();
+    }
+    AFFECTED.set(AFFECTED.get() + 1);
+    assert!(
+        AFFECTED.get() < MAX_YIELDS,
+        "a thread waits by yielding or spinning in a loop, which keeps the CPU busy; block \
+         instead, on a lock, a channel or a `Condvar`"
+    );
 }
 
 /// Makes [`SystemTime`] jump back, as it does when a clock that ran fast is corrected.
@@ -71,10 +108,10 @@ impl Condvar {
     /// Fails if the mutex is poisoned.
     pub fn wait<'a, T>(&self, guard: MutexGuard<'a, T>) -> LockResult<MutexGuard<'a, T>> {
         HAS_WAITED.store(true, SeqCst);
-        if SPURIOUS_WAKEUPS.load(SeqCst) == 0 {
+        if FAULT.get() != Some(Fault::SpuriousWakeups) || AFFECTED.get() == SPURIOUS_WAKEUPS {
             return self.0.wait(guard);
         }
-        SPURIOUS_WAKEUPS.fetch_sub(1, SeqCst);
+        AFFECTED.set(AFFECTED.get() + 1);
 
         // This unlocks the mutex and locks it again.
         let result = self.0.wait_timeout(guard, Duration::ZERO);

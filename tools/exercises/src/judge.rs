@@ -4,11 +4,9 @@
 use std::sync::Arc;
 use std::{fs, io, process, thread};
 
+use crate::faults::{self, Fault};
 use crate::report::{Failure, REPORT_FILE, RUN_MARKER, Report};
-use crate::{faults, tokio_api};
-
-/// The number of spurious wakeups in a run that has any. With one, two `if`s would pass for a loop.
-const SPURIOUS_WAKEUPS: usize = 3;
+use crate::runtime;
 
 const SPURIOUS_WAKEUPS_TEXT: &str =
     "A `Condvar` may wake a thread without a notification, which is called a spurious wakeup.";
@@ -38,26 +36,34 @@ impl Judge {
     /// the scenario's code.
     pub fn check(&mut self, description: &str, scenario: impl Fn() + Send + Sync + 'static) {
         let scenario: Scenario = Arc::new(scenario);
-        self.search(description, Arc::clone(&scenario), 0);
+        self.search(description, Arc::clone(&scenario), None);
+        if faults::take_has_yielded() {
+            self.search(description, Arc::clone(&scenario), Some(Fault::LongWaits));
+        }
 
-        // This comes second, so that the reader first sees the bug that the exercise is about.
+        // This comes last, so that the reader first sees the bug that the exercise is about.
         let has_waited = faults::take_has_waited();
         if has_waited && self.has_spurious_wakeups {
             let description = format!("{description} {SPURIOUS_WAKEUPS_TEXT}");
-            self.search(&description, scenario, SPURIOUS_WAKEUPS);
+            self.search(&description, scenario, Some(Fault::SpuriousWakeups));
         }
     }
 
-    fn search(&mut self, description: &str, scenario: Scenario, spurious_wakeups: usize) {
+    fn search(&mut self, description: &str, scenario: Scenario, fault: Option<Fault>) {
         if self.failure.is_some() {
             return;
         }
-        // A spurious wakeup takes the place of a preemption.
-        let preemptions = self.preemptions.saturating_sub(spurious_wakeups.min(1));
+        let preemptions = match fault {
+            None => self.preemptions,
+            // A spurious wakeup takes the place of a preemption.
+            Some(Fault::SpuriousWakeups) => self.preemptions.saturating_sub(1),
+            // Spinning on a lock that is held for only a few steps is allowed.
+            Some(Fault::LongWaits) => 0,
+        };
         let result = interleave::try_holds(preemptions, move || {
             println!("{RUN_MARKER}");
-            faults::start_run(spurious_wakeups);
-            tokio_api::task::start_run();
+            faults::start_run(fault);
+            runtime::start_run();
             scenario();
         });
         match result {

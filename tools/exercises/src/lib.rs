@@ -7,6 +7,7 @@
 mod faults;
 mod judge;
 pub mod report;
+mod runtime;
 mod scenario;
 pub mod tokio_api;
 
@@ -14,6 +15,10 @@ pub use faults::{on_another_machine, set_clock_back};
 #[doc(hidden)]
 pub use interleave::*;
 pub use judge::{Judge, run};
+pub use runtime::{
+    HAS_SELECTED_FAIRLY, block_on, catch_handler_panic, handler_panics, require_send,
+    until_tasks_wait,
+};
 pub use scenario::{Role, Signal, Socket, Tally, role, socket, take_time, together};
 
 /// The checker's `std::sync`, with a `Condvar` that can wake spuriously.
@@ -22,6 +27,22 @@ pub mod sync {
     pub use interleave::sync::*;
 
     pub use crate::faults::Condvar;
+}
+
+/// The checker's `std::thread`, with a `yield_now` that notices busy waiting.
+pub mod thread {
+    #[doc(no_inline)]
+    pub use interleave::thread::*;
+
+    pub use crate::faults::yield_now;
+}
+
+/// The checker's `std::hint`, with a `spin_loop` that notices busy waiting.
+pub mod hint {
+    #[doc(no_inline)]
+    pub use std::hint::*;
+
+    pub use crate::faults::yield_now as spin_loop;
 }
 
 /// The checker's `std::time`, with a simulated `SystemTime`.

@@ -226,7 +226,7 @@ fn conclusion(message: &str, trace: &[trace::Step], names: &Names<'_>) -> String
         .collect();
     match &blocked[..] {
         [] if message.starts_with(ENDLESS) => {
-            "a loop never ends, or it keeps the CPU busy instead of blocking or yielding".to_owned()
+            "a loop never ends, or it keeps the CPU busy instead of waiting".to_owned()
         }
         [] => message.to_owned(),
         [thread] => format!("{thread} blocks forever"),

@@ -11,6 +11,7 @@ use interleave::{note, thread};
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::sync::mpsc;
 
+use crate::faults::{FAULT, Fault};
 use crate::report::{END_OF_WAIT_MARKER, WAIT_MARKER};
 
 /// A thread that has not been started yet.
@@ -58,6 +59,9 @@ fn run_all(roles: Vec<Role<'_, ()>>) {
 
 /// Simulates slow work, by giving the checker a point at which it can switch to another thread.
 pub fn take_time() {
+    if FAULT.get() == Some(Fault::LongWaits) {
+        interleave::until_others_wait();
+    }
     // The value is irrelevant. The checker can switch threads at any operation on its atomics.
     interleave::sync::atomic::AtomicBool::new(false).load(Ordering::SeqCst);
 }

@@ -13,7 +13,10 @@ pub use crate::select;
 #[macro_export]
 macro_rules! select {
     (biased; $($branches:tt)*) => { $crate::tokio_api::real_select! { biased; $($branches)* } };
-    ($($branches:tt)*) => { $crate::select! { biased; $($branches)* } };
+    ($($branches:tt)*) => {{
+        $crate::HAS_SELECTED_FAIRLY.set(true);
+        $crate::select! { biased; $($branches)* }
+    }};
 }
 
 #[doc(hidden)]
@@ -22,73 +25,51 @@ pub use tokio::select as real_select;
 /// Replaces `tokio::task` with tasks that the checker schedules.
 pub mod task {
     use std::any::Any;
-    use std::cell::Cell;
     use std::error::Error;
     use std::future::poll_fn;
-    use std::panic::AssertUnwindSafe;
-    use std::pin::{Pin, pin};
+    use std::panic::Location;
+    use std::pin::Pin;
     use std::sync::Mutex;
     use std::task::{Context, Poll, ready};
-    use std::{fmt, io};
+    use std::{fmt, io, thread};
 
-    use interleave::panic::{catch_unwind, resume_unwind};
-    pub use shuttle::future::{AbortHandle, yield_now};
+    use interleave::panic::resume_unwind;
+    pub use shuttle::future::AbortHandle;
 
-    // The threads of a scenario run on one OS thread, so they share these.
-    thread_local! {
-        static MAY_PANIC: Cell<bool> = const { Cell::new(false) };
-        static POLLS_IN_PROGRESS: Cell<usize> = const { Cell::new(0) };
-    }
+    use crate::runtime::{as_task, catch_handler_panic};
 
-    pub(crate) fn start_run() {
-        MAY_PANIC.set(false);
-        POLLS_IN_PROGRESS.set(0);
-    }
-
-    /// Makes a panic end only its own task for the rest of the run, as in tokio. Otherwise it fails
-    /// the scenario, so that the reader sees its message.
-    pub fn tasks_may_panic() {
-        MAY_PANIC.set(true);
-    }
-
-    /// Returns whether a task from [`spawn`] is being polled. The checker gives each task a thread
-    /// of its own, so a judge has to ask this to notice one that would block a real runtime.
-    pub fn is_any_task_running() -> bool {
-        POLLS_IN_PROGRESS.get() > 0
+    /// Returns to the runtime once. As in tokio, no other task has to run before this one continues,
+    /// so a loop that waits by yielding does not end under every schedule.
+    #[track_caller]
+    pub fn yield_now() -> impl Future<Output = ()> {
+        let line = Location::caller().line();
+        let mut has_yielded = false;
+        poll_fn(move |context| {
+            if has_yielded {
+                return Poll::Ready(());
+            }
+            has_yielded = true;
+            interleave::note!("yields in line {line}");
+            context.waker().wake_by_ref();
+            Poll::Pending
+        })
     }
 
     /// Starts a task.
     pub fn spawn<F: Future<Output: Send> + Send + 'static>(future: F) -> JoinHandle<F::Output> {
-        JoinHandle(shuttle::future::spawn(async {
-            let mut future = pin!(future);
-            poll_fn(|context| {
-                POLLS_IN_PROGRESS.set(POLLS_IN_PROGRESS.get() + 1);
-                let poll = catch_if_allowed(|| future.as_mut().poll(context));
-                POLLS_IN_PROGRESS.set(POLLS_IN_PROGRESS.get() - 1);
-                poll?.map(Ok)
-            })
-            .await
-        }))
+        JoinHandle(shuttle::future::spawn(as_task(future)))
     }
 
     /// Calls `work` on a thread that may block.
     pub fn spawn_blocking<T: Send + 'static>(
         work: impl FnOnce() -> T + Send + 'static,
     ) -> JoinHandle<T> {
-        JoinHandle(shuttle::future::spawn(async { catch_if_allowed(work) }))
-    }
-
-    fn catch_if_allowed<T>(work: impl FnOnce() -> T) -> Result<T, JoinError> {
-        if !MAY_PANIC.get() {
-            return Ok(work());
-        }
-        let result = catch_unwind(AssertUnwindSafe(work));
-        result.map_err(|panic| JoinError { panic: Some(Mutex::new(panic)) })
+        JoinHandle(shuttle::future::spawn(async { catch_handler_panic(work) }))
     }
 
     /// A future for the result of a task. Dropping it lets the task continue.
     #[derive(Debug)]
-    pub struct JoinHandle<T>(shuttle::future::JoinHandle<Result<T, JoinError>>);
+    pub struct JoinHandle<T>(shuttle::future::JoinHandle<thread::Result<T>>);
 
     impl<T> JoinHandle<T> {
         /// Cancels the task.
@@ -111,8 +92,10 @@ pub mod task {
         type Output = Result<T, JoinError>;
 
         fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-            let result = ready!(Pin::new(&mut self.0).poll(context));
-            Poll::Ready(result.unwrap_or(Err(JoinError { panic: None })))
+            Poll::Ready(match ready!(Pin::new(&mut self.0).poll(context)) {
+                Ok(result) => result.map_err(|panic| JoinError { panic: Some(Mutex::new(panic)) }),
+                Err(_aborted) => Err(JoinError { panic: None }),
+            })
         }
     }
 
@@ -237,6 +220,7 @@ pub mod task {
 /// Re-exports `tokio::sync`, with a `Mutex` and an `mpsc::Receiver` that appear in traces.
 pub mod sync {
     use std::ops::Deref;
+    use std::sync::Arc;
 
     use interleave::note;
     #[doc(no_inline)]
@@ -246,12 +230,12 @@ pub mod sync {
 
     /// Tokio's mutex, with a switch point in `lock` so that traces show the call.
     #[derive(Debug, Default)]
-    pub struct Mutex<T>(tokio::sync::Mutex<T>);
+    pub struct Mutex<T>(Arc<tokio::sync::Mutex<T>>);
 
     impl<T> Mutex<T> {
         /// Creates an unlocked mutex.
         pub fn new(value: T) -> Self {
-            Self(tokio::sync::Mutex::new(value))
+            Self(Arc::new(tokio::sync::Mutex::new(value)))
         }
 
         /// Waits for the lock.
@@ -265,6 +249,12 @@ pub mod sync {
             let guard = self.0.lock().await;
             note!("{END_OF_WAIT_MARKER}");
             guard
+        }
+
+        /// Does the same as [`lock`](Self::lock), with a guard that borrows nothing.
+        pub fn lock_owned(self: Arc<Self>) -> impl Future<Output = OwnedMutexGuard<T>> {
+            crate::take_time();
+            Arc::clone(&self.0).lock_owned()
         }
     }
 

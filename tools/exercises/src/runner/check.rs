@@ -60,6 +60,13 @@ pub(crate) struct CompileError {
     pub(crate) text: String,
 }
 
+/// Which futures a judge is compiled to accept.
+#[derive(Clone, Copy, PartialEq)]
+enum Futures {
+    Send,
+    Any,
+}
+
 /// Checks exercises, and remembers which versions of their files have passed.
 #[derive(Clone, Debug)]
 pub(crate) struct Checker {
@@ -93,10 +100,9 @@ impl Checker {
         fs::create_dir_all(&directory)?;
         fs::write(directory.join(exercise.file_name()), source)?;
         fs::write(directory.join("judge.rs"), &exercise.judge)?;
-        fs::write(directory.join("main.rs"), crate_root(exercise))?;
         fs::write(directory.join("arguments"), &self.library.arguments)?;
 
-        let verdict = self.compile_and_run(exercise, &directory, cancel);
+        let verdict = self.compile_and_run(exercise, &directory, Futures::Send, cancel);
         _ = fs::remove_dir_all(directory);
         if let Ok(Verdict::Passes { .. }) = verdict {
             fs::write(self.pass_marker(exercise, source), "")?;
@@ -136,8 +142,10 @@ impl Checker {
         &self,
         exercise: &Exercise,
         directory: &Path,
+        futures: Futures,
         cancel: &Cancel,
     ) -> io::Result<Verdict> {
+        fs::write(directory.join("main.rs"), crate_root(exercise, futures))?;
         let mut rustc = rustc();
         rustc.current_dir(directory).args(["main.rs", "@arguments"]);
         let compiled = process::run(rustc, COMPILER_TIMEOUT, cancel)?;
@@ -145,10 +153,19 @@ impl Checker {
             let reason = "The compiler did not finish.".to_owned();
             return Ok(Verdict::Aborted { reason, output: String::new() });
         };
-        if !status.success() {
+        if status.success() {
+            return self.run_judge(directory, cancel);
+        }
+        if futures == Futures::Any || !compiled.output.contains("Send`") {
             return Ok(Verdict::DoesNotCompile(compile_errors(exercise, &compiled.output)));
         }
-        self.run_judge(directory, cancel)
+        // A future that is not `Send` often deadlocks too, and that trace teaches more.
+        Ok(match self.compile_and_run(exercise, directory, Futures::Any, cancel)? {
+            Verdict::Passes { .. } => {
+                Verdict::DoesNotCompile(vec![send_error(exercise, &compiled.output)])
+            }
+            verdict => verdict,
+        })
     }
 
     /// Runs the program that was compiled in `directory`, and reads the report that it leaves there.
@@ -177,13 +194,15 @@ impl Checker {
 ///
 /// It substitutes this package's library for `std` and `tokio`, so that code with ordinary imports
 /// runs on the checker's threads and locks.
-fn crate_root(exercise: &Exercise) -> String {
+fn crate_root(exercise: &Exercise, futures: Futures) -> String {
+    let check = if futures == Futures::Send { "require_send" } else { "convert::identity" };
     let module = exercise.module();
     format!(
         "extern crate exercises as std;
          extern crate exercises as core;
          extern crate self as tokio;
          pub use exercises::tokio_api::*;
+         use exercises::{check} as require_send;
          mod {module};
          mod judge;
          fn main() {{ exercises::run(\"{module}.rs\", judge::scenarios) }}"
@@ -234,6 +253,21 @@ fn compile_errors(exercise: &Exercise, output: &str) -> Vec<CompileError> {
         errors.retain(|error| error.line.is_some());
     }
     errors
+}
+
+/// Explains a future that is not `Send`. Rustc reports that at the call in the judge, and names the
+/// cause in the reader's file only in a note.
+fn send_error(exercise: &Exercise, output: &str) -> CompileError {
+    let first = output.split("\n\n").next().unwrap_or_default();
+    let file_prefix = format!("--> {}:", exercise.file_name());
+    let note = first.split("\nnote: ").find(|note| note.contains(&file_prefix));
+    let cause = note.and_then(|note| note.split_once('\n')).map_or(first, |(_title, code)| code);
+    let message = format!(
+        "error: the future is not `Send`, so `tokio::spawn` would reject it\n{cause}\n\
+         A task can move to another thread at every await, but the guard of a std lock, an `Rc`\n\
+         or a borrowed `Cell` cannot. Put it in a block that ends before the await, or replace it."
+    );
+    parse_error(exercise, &message)
 }
 
 /// Finds the line of one error, and makes its paths point at the real files instead of the copies.

@@ -2,7 +2,8 @@
 //!
 //! An exercise's `attempts.diff` lists changes to its broken program. Each starts with the line
 //! `=== accept: NAME`, or with `=== reject: NAME` and `because: TEXT`, where the text must occur in
-//! the last line of the trace. Then follow hunks as in a unified diff, without line numbers.
+//! the last line of the trace, or in the first of a compile error. Then follow hunks as in a unified
+//! diff, without line numbers.
 //!
 //! `EXERCISE=bakery,10` limits the proof to the folders whose names contain one of these words.
 
@@ -125,7 +126,9 @@ impl Attempt {
         let is_expected = match &self.rejection {
             None => outcome.status == PASSED,
             Some(reason) => {
-                let conclusion = outcome.text.lines().find(|line| line.starts_with("=> "));
+                let is_conclusion =
+                    |line: &&str| line.starts_with("=> ") || line.starts_with("error: ");
+                let conclusion = outcome.text.lines().find(is_conclusion);
                 outcome.status == FAILED && conclusion.is_some_and(|line| line.contains(reason))
             }
         };
