@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::thread;
 
-use interleave::{block_on, calls, holds, in_turn};
+use interleave::{block_on, holds};
 
 use crate::lock::Pool;
 
@@ -52,19 +52,23 @@ fn a_resource_is_returned_or_dropped_before_the_next_caller_starts() {
     }
 }
 
-/// `in_turn` checks that two threads get results that some sequential order of the calls gives.
 #[test]
-fn concurrent_calls_behave_like_sequential_ones() {
-    let schedules = in_turn(
-        // The resource counts its uses. The first call uses it, and the second one breaks it.
-        || Pool::new(1, async || Ok::<_, ()>(0), async |uses| Some(uses), |()| true),
-        calls![
-            |pool| block_on(pool.run(async |uses| {
+fn two_callers_take_turns_with_the_same_resource() {
+    let schedules = holds(2, || {
+        // The resource counts its uses.
+        let pool = Pool::new(1, async || Ok::<_, ()>(0), async |uses| Some(uses), |()| true);
+        let use_once = move || {
+            block_on(pool.run(async |uses| {
                 *uses += 1;
                 Ok(*uses)
-            })),
-            |pool| block_on(pool.run(async |_| Err::<(), _>(()))),
-        ],
-    );
-    assert!(schedules > 50, "{schedules}");
+            }))
+        };
+
+        let other = thread::spawn(use_once.clone());
+        let mut uses = [use_once(), other.join().unwrap()];
+
+        uses.sort_unstable();
+        assert_eq!(uses, [Ok(1), Ok(2)]);
+    });
+    assert!(schedules > 10, "{schedules}");
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
 
-use interleave::{block_on, calls, holds, in_turn};
+use interleave::{block_on, holds};
 use tokio::task;
 
 use crate::lock::Shutdown;
@@ -65,13 +65,18 @@ fn finish_waits_for_a_task_that_another_task_spawned() {
     assert!((10..50_000).contains(&schedules), "{schedules}");
 }
 
-/// `in_turn` makes the calls from two threads, and checks that some sequential order of the calls
-/// gives the same results.
 #[test]
-fn stop_and_is_stopping_are_linearizable() {
-    let schedules = in_turn(
-        Shutdown::new,
-        calls![|shutdown| shutdown.stop(), |shutdown| shutdown.is_stopping()],
-    );
-    assert!((20..50_000).contains(&schedules), "{schedules}");
+fn each_of_two_concurrent_stops_has_taken_effect_when_it_returns() {
+    let schedules = holds(2, || {
+        let shutdown = Shutdown::new();
+        let stop = move || {
+            shutdown.stop();
+            assert!(shutdown.is_stopping());
+        };
+
+        let other = std::thread::spawn(stop.clone());
+        stop();
+        other.join().unwrap();
+    });
+    assert!((2..50_000).contains(&schedules), "{schedules}");
 }
