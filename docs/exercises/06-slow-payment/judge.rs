@@ -48,6 +48,13 @@ pub(crate) fn scenarios(judge: &mut Judge) {
             assert!(!shop.sell(|| true), "there were two tickets, but three are sold");
         },
     );
+
+    judge.check("Two tickets are left, and both Alice's and Bob's payments are declined.", || {
+        let shop = Shop::new(2);
+        together(["alice", "bob"].map(|name| role(name, || shop.sell(|| false))));
+        let left = (0..3).filter(|_| shop.sell(|| true)).count();
+        assert!(left == 2, "the number of tickets is {left} afterwards");
+    });
 }
 
 /// How Alice's slow payment ends.

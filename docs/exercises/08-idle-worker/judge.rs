@@ -14,41 +14,43 @@ use super::idle_worker::{Job, run_all};
 
 pub(crate) fn scenarios(judge: &mut Judge) {
     judge.spawned_threads = "worker";
-    judge.check(
-        "There are three jobs. The one that starts first is slow, and ends only after the other \
-         two have run.",
-        || {
-            let others_are_done = Signal::default();
-            let started = Tally::default();
-            run_three(move || {
-                let position = started.increment();
-                match position {
-                    1 => others_are_done.wait("in its job, which ends after the other two"),
-                    2 => {}
-                    _ => others_are_done.set(),
-                }
-            });
-        },
-    );
+    check_slow_job(judge, 3);
 
     judge.preemptions = 1;
     judge.check("There are three jobs, and each takes a second.", || {
         let running = Tally::default();
-        run_three(move || {
+        run_copies(3, move || {
             let now_running = running.increment();
             assert!(now_running <= 2, "three jobs run at once, but only two may");
             thread::sleep(Duration::from_secs(1));
             running.decrement();
         });
     });
+    check_slow_job(judge, 10);
 }
 
-/// Passes three copies of `job` to `run_all`, and checks that all have finished when it returns.
-fn run_three(job: impl Fn() + Send + Sync + 'static) {
+fn check_slow_job(judge: &mut Judge, count: usize) {
+    let description = format!(
+        "There are {count} jobs. The one that starts first is slow, and ends only after the others \
+         have run."
+    );
+    judge.check(&description, move || {
+        let others_are_done = Signal::default();
+        let started = Tally::default();
+        run_copies(count, move || match started.increment() {
+            1 => others_are_done.wait("in its job, which ends after the others"),
+            position if position == count => others_are_done.set(),
+            _ => {}
+        });
+    });
+}
+
+/// Passes copies of `job` to `run_all`, and checks that all have finished when it returns.
+fn run_copies(count: usize, job: impl Fn() + Send + Sync + 'static) {
     let job = Arc::new(job);
     let finished = Arc::new(Tally::default());
     let mut jobs: Vec<Job> = Vec::new();
-    for _ in 0..3 {
+    for _ in 0..count {
         let job = Arc::clone(&job);
         let finished = Arc::clone(&finished);
         jobs.push(Box::new(move || {
@@ -59,5 +61,5 @@ fn run_three(job: impl Fn() + Send + Sync + 'static) {
 
     run_all(jobs);
 
-    assert!(finished.get() == 3, "`run_all` returns after {} of 3 jobs", finished.get());
+    assert!(finished.get() == count, "`run_all` returns after {} of {count} jobs", finished.get());
 }

@@ -53,15 +53,30 @@ pub(crate) fn scenarios(judge: &mut Judge) {
             assert_has_pages(&crawler, indices, pages);
         });
     }
-    judge.check("One download panics, and one is cancelled. Then two more succeed.", || {
-        let crawler = Crawler::default();
-        let panicking = crawler.fetch(async { handler_panics("the download") });
-        _ = catch_handler_panic(|| block_on(panicking));
-        _ = block_on(timeout(Duration::from_secs(1), crawler.fetch(pending())));
-        let pages = ["news", "sports"];
-        let indices = pages.map(|page| block_on(crawler.fetch(async { page.to_owned() })));
-        assert_has_pages(&crawler, indices, pages);
-    });
+    for (verb, panics) in [("panics", true), ("is cancelled", false)] {
+        let description = format!("A download {verb} while a second one runs. A third follows.");
+        judge.check(&description, move || {
+            let crawler = Crawler::default();
+            let first_has_ended = Notify::new();
+            let first = || {
+                let fetch = crawler.fetch(async {
+                    take_time();
+                    if panics { handler_panics("the download") } else { pending().await }
+                });
+                _ = catch_handler_panic(|| block_on(timeout(Duration::from_secs(1), fetch)));
+                first_has_ended.notify_one();
+                block_on(crawler.fetch(async { "third".to_owned() }))
+            };
+            let second = || {
+                block_on(crawler.fetch(async {
+                    first_has_ended.notified().await;
+                    "second".to_owned()
+                }))
+            };
+            let indices = together([role("task-1", first), role("task-2", second)]);
+            assert_has_pages(&crawler, indices, ["third", "second"]);
+        });
+    }
 }
 
 fn assert_has_pages(crawler: &Crawler, indices: [usize; 2], expected: [&str; 2]) {

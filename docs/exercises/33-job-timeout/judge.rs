@@ -51,7 +51,7 @@ fn run_job(arrival_seconds: u64, run_seconds: u64) {
     let run = async |_| {
         take_time();
         note!("the job starts at {} s", start.elapsed().as_secs());
-        started.increment();
+        assert!(started.increment() == 1, "the job is cancelled and started again");
         job_ends.notified().await;
         finished.increment();
     };

@@ -15,9 +15,7 @@ use tokio::sync::{Barrier, oneshot};
 use super::backup::back_up;
 use crate::require_send;
 
-const FILES: usize = 3;
-
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 enum Upload {
     Succeeds,
     Fails,
@@ -28,26 +26,36 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     judge.spawned_threads = "task";
     judge.preemptions = 1;
     judge.check("There are three uploads. None ends before all have started.", || {
-        run(&[Upload::Succeeds; FILES]);
+        run(&[Upload::Succeeds; 3]);
     });
-    for (verb, upload) in [("fails", Upload::Fails), ("panics", Upload::Panics)] {
-        for index in 0..FILES {
-            let mut uploads = [Upload::Succeeds; FILES];
-            uploads[index] = upload;
-            judge.check(&format!("Upload {} of three {verb}.", index + 1), move || run(&uploads));
+    let endings = [Upload::Succeeds, Upload::Fails, Upload::Panics];
+    for first in endings {
+        judge.check(&format!("The only upload ends like this: {first:?}."), move || run(&[first]));
+        for second in endings {
+            for third in endings {
+                let uploads = [first, second, third];
+                judge.check(&format!("Three uploads end like this: {uploads:?}."), move || {
+                    run(&uploads)
+                });
+            }
         }
     }
     judge.check("There is nothing to upload.", || run(&[]));
-    judge.check("There is one upload, which takes very long.", || {
-        let (end, ended) = oneshot::channel();
-        let uploads = vec![async { ended.await.unwrap() }];
-        let backup = || block_on(require_send(back_up(uploads))).unwrap();
-        let server = || {
-            until_tasks_wait();
-            _ = end.send(Ok(()));
-        };
-        together([role("backup", backup), role("server", server)]);
-    });
+    for outcome in [Ok(()), Err(String::new())] {
+        judge.check(&format!("One upload takes very long, and returns {outcome:?}."), move || {
+            let (end, ended) = oneshot::channel();
+            let uploads = vec![async { ended.await.unwrap() }];
+            let backup = || {
+                let result = block_on(require_send(back_up(uploads)));
+                assert!(result.is_ok() == outcome.is_ok(), "`back_up` returns {result:?}");
+            };
+            let server = || {
+                until_tasks_wait();
+                _ = end.send(outcome.clone());
+            };
+            together([role("backup", backup), role("server", server)]);
+        });
+    }
     judge.preemptions = 0;
     judge.check("There are 70 uploads. All start, and then all fail.", || {
         calm(|| run(&[Upload::Fails; 70]));

@@ -11,6 +11,7 @@ use exercises::{
     until_tasks_wait,
 };
 use tokio::sync::Notify;
+use tokio::time::{Duration, timeout};
 
 use super::login::log_in;
 use crate::require_send;
@@ -31,6 +32,17 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         let login = require_send(log_in("guess".to_owned(), 0, |_| handler_panics("`hash`")));
         let result = catch_handler_panic(|| block_on(login));
         assert!(!matches!(result, Ok(true)), "the user is logged in without a hash");
+    });
+    judge.check("A login is cancelled. The hashing ends only after its task has moved on.", || {
+        let has_moved_on = Arc::new(Signal::default());
+        let signal = Arc::clone(&has_moved_on);
+        let login = log_in("guess".to_owned(), 0, move |_| {
+            signal.wait("for the hash");
+            1
+        });
+        threads_may_panic(); // A thread may find that its result is no longer wanted.
+        _ = block_on(timeout(Duration::from_secs(1), login));
+        has_moved_on.set();
     });
 }
 

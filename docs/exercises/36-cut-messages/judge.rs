@@ -30,6 +30,15 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         network.send(b"\0\0").unwrap();
         assert_next(&mut socket, "");
     });
+    judge.check("A message of 9,001 bytes and an empty one arrive in one packet.", || {
+        let content = [b'x'; 9_001];
+        let (network, mut socket) = socket();
+        network.send([&9_001_u16.to_be_bytes(), &content[..], b"\0\0"].concat().leak()).unwrap();
+        drop(network);
+        let message = block_on(read_message(&mut socket)).ok().flatten();
+        assert!(message.is_some_and(|message| message == content), "the long message is damaged");
+        assert_next(&mut socket, "");
+    });
     judge.check("A message of 65,535 bytes begins, and then the connection closes.", || {
         assert_reads([&b"\xff\xffhel"[..]], &["an error"]);
     });

@@ -4,7 +4,7 @@
 //! The runner compiles this file with the reader's `chat.rs`. Each scenario runs under many thread
 //! schedules, and fails if one of them panics or deadlocks.
 
-use exercises::{Judge, block_on, note, role, socket, together, until_tasks_wait};
+use exercises::{Judge, Tally, block_on, note, role, socket, together, until_tasks_wait};
 use tokio::sync::mpsc;
 
 use super::chat::run;
@@ -31,18 +31,27 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     judge.check("Three lines arrive in one packet, and a notice comes later.", || {
         chat(&[b"hello\n\nbye\n", b""], &["hello", "", "bye", "notice"]);
     });
-    judge.check("The connection is reset, so a read fails.", || {
-        let (_, mut socket) = socket();
-        socket.ends_with_reset = true;
-        let (_notify, notices) = mpsc::channel(1);
-        let result = block_on(run(socket, notices, |_| {}));
-        assert!(result.is_err(), "`run` returns {result:?} instead of the error");
-    });
-    judge.check("The server closes the connection, while notices could still come.", || {
-        let (_, socket) = socket();
-        let (_notify, notices) = mpsc::channel(1);
-        block_on(run(socket, notices, |_| {})).unwrap();
-    });
+    for (notices, are_open) in [("could still come", true), ("have ended", false)] {
+        for (ending, is_reset) in [("closed", false), ("reset", true)] {
+            let description =
+                format!("Notices {notices}. Two lines arrive, and the connection is {ending}.");
+            judge.check(&description, move || {
+                let (server, mut socket) = socket();
+                socket.ends_with_reset = is_reset;
+                let (notify, notices) = mpsc::channel(1);
+                let _notify = are_open.then_some(notify);
+                let client = || {
+                    let shown = Tally::default();
+                    let result = block_on(run(socket, notices, |_| _ = shown.increment()));
+                    assert!(result.is_err() || !is_reset, "`run` returns Ok instead of the error");
+                    assert!(result.is_ok() || is_reset, "`run` returns {result:?}");
+                    assert!(shown.get() == 2, "the client shows {} of two lines", shown.get());
+                };
+                let server = move || _ = server.send(b"hello\nbye\n");
+                together([role("client", client), role("server", server)]);
+            });
+        }
+    }
 }
 
 /// Sends the packets with a notice between each two, and checks what the client shows. An empty

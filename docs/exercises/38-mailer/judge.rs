@@ -14,8 +14,7 @@ use tokio::time::{Duration, sleep};
 use super::mailer::run;
 use crate::require_send;
 
-/// A mailer that has sent this number of mails is taken to go on forever.
-const TOO_MANY: usize = 10;
+const CAPACITY: usize = 10;
 
 pub(crate) fn scenarios(judge: &mut Judge) {
     judge.check("The shop queues two mails, and is stopped at any moment.", || restart(false));
@@ -40,20 +39,22 @@ pub(crate) fn scenarios(judge: &mut Judge) {
             together([role("mailer", mailer), role("signal", signal)]);
         });
     }
-    judge.check("The shop is stopped during the first mail, and its queue is never empty.", || {
-        let (sender, queue) = mpsc::channel(1);
-        sender.try_send(1).unwrap();
-        let stop = Notify::new();
-        let send = async |mail| {
-            stop.notify_one();
-            if mail < TOO_MANY {
-                _ = sender.try_send(mail + 1);
-            } else {
-                assert!(HAS_SELECTED_FAIRLY.get(), "the mails keep `run` from noticing the stop");
-            }
-        };
-        block_on(run(queue, stop.notified(), send));
-    });
+    for last in 1..=3 {
+        judge.check(&format!("The shop is stopped during mail {last} of a backlog."), move || {
+            let (sender, queue) = mpsc::channel(CAPACITY);
+            (1..=CAPACITY).for_each(|mail| sender.try_send(mail).unwrap());
+            let stop = Notify::new();
+            let send = async |mail| {
+                if mail == last {
+                    stop.notify_one();
+                }
+                yield_now().await;
+                let is_late = mail > last && !sender.is_closed() && !HAS_SELECTED_FAIRLY.get();
+                assert!(!is_late, "the mails keep `run` from noticing the stop");
+            };
+            block_on(run(queue, stop.notified(), send));
+        });
+    }
 }
 
 /// Stops the mailer while one mail is in the queue, and a handler holds a permit for another.
@@ -85,9 +86,9 @@ fn reserve() {
 
 /// If the shop `is_busy`, it queues another mail whenever one is sent after the stop.
 fn restart(is_busy: bool) {
-    let (sender, queue) = mpsc::channel(TOO_MANY);
+    let (sender, queue) = mpsc::channel(CAPACITY);
     let signal = Notify::new();
-    let [accepted, started, sent, stops] = [(); 4].map(|()| Tally::default());
+    let [accepted, started, sent, stops, sent_while_open] = [(); 5].map(|()| Tally::default());
     let enqueue = || {
         take_time();
         let mail = accepted.get() + 1;
@@ -109,7 +110,11 @@ fn restart(is_busy: bool) {
         started.increment();
         yield_now().await;
         note!("has sent mail {mail}");
-        assert!(sent.increment() < TOO_MANY, "the queue keeps accepting mails after the stop");
+        sent.increment();
+        if stops.get() > 0 && !sender.is_closed() {
+            let is_first = sent_while_open.increment() == 1;
+            assert!(is_first, "the queue keeps accepting mails after the stop");
+        }
         if is_busy && stops.get() > 0 {
             enqueue();
         }

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use exercises::{Judge, Signal, block_on, note, role, together, until_tasks_wait};
+use exercises::{Judge, Signal, block_on, calm, note, role, together, until_tasks_wait};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
@@ -19,23 +19,27 @@ const COFFEE_PRICE: u32 = 3;
 pub(crate) fn scenarios(judge: &mut Judge) {
     judge.spawned_threads = "task";
     judge.preemptions = 1;
-    judge.check("A lookup of coffee times out. Then the server recovers.", || look_up(1, 0));
-    judge.check("Two lookups of coffee time out. Then the server recovers.", || look_up(2, 0));
+    judge.check("A lookup of coffee times out. Then the server recovers.", || look_up(1, 0, 1));
+    judge.check("Two lookups of coffee time out. Then the server recovers.", || look_up(2, 0, 1));
     judge.check(
         "Three lookups of coffee time out, the last while it waits to send on the full connection. \
          Then the server recovers.",
-        || look_up(3, 0),
+        || look_up(3, 0, 1),
     );
     judge.check(
         "Two lookups of coffee time out, the server answers the first, and a third one times out. \
          Then the server recovers.",
-        || look_up(2, 1),
+        || look_up(2, 1, 1),
     );
+    judge.preemptions = 0;
+    judge.check("300 lookups time out, and the connection has space for all of them.", || {
+        calm(|| look_up(300, 0, 300));
+    });
 }
 
 /// Lets lookups time out before and after the server's first reply, and checks the next ones.
-fn look_up(timeouts_before: usize, timeouts_after: usize) {
-    let (requests, mut received) = mpsc::channel::<String>(1);
+fn look_up(timeouts_before: usize, timeouts_after: usize, capacity: usize) {
+    let (requests, mut received) = mpsc::channel::<String>(capacity);
     let (reply, replies) = mpsc::channel(timeouts_before + timeouts_after + PRICES.len());
     let may_reply_once = Signal::default();
     let recovered = Signal::default();

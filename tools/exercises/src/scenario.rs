@@ -145,7 +145,10 @@ impl AsyncRead for Socket {
             return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
         }
         let (bytes, rest) = self.unread.split_at(self.unread.len().min(buffer.remaining()));
-        note!("reads \"{}\"", bytes.escape_ascii());
+        match bytes.len() {
+            ..40 => note!("reads \"{}\"", bytes.escape_ascii()),
+            length => note!("reads {length} bytes"),
+        }
         buffer.put_slice(bytes);
         self.unread = rest;
         Poll::Ready(Ok(()))
