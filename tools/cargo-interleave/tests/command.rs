@@ -249,6 +249,11 @@ fn a_schedule_that_has_to_be_stopped_fails_if_the_first_one_passed() {
 }
 
 #[test]
+fn the_checkers_timer_may_fire_just_after_a_run() {
+    verdicts("late_timer_signal").assert(ERROR, &["0 failed, 1 single-threaded"]);
+}
+
+#[test]
 fn an_unclear_result_is_an_error() {
     let cases = [
         ("blocks_only", "unclear: its first schedule passed, but under another one it blocks"),

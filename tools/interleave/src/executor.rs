@@ -43,14 +43,15 @@ thread_local! {
 /// Ends the run in progress because its process is about to end, and returns what it did until then.
 #[cfg(all(feature = "command", target_os = "linux"))]
 pub(crate) fn abandon_run(ending: Ending) -> Option<Run> {
-    let scheduler = SCHEDULER.with(|scheduler| scheduler.try_borrow_mut().ok()?.take())?;
+    let scheduler = SCHEDULER.try_with(|scheduler| scheduler.try_borrow_mut().ok()?.take()).ok()??;
     Some(scheduler.finish(ending))
 }
 
 /// Returns the number of steps of the run in progress, unless the scheduler is making one.
 #[cfg(all(feature = "command", target_os = "linux"))]
 pub(crate) fn steps() -> Option<usize> {
-    SCHEDULER.with(|scheduler| Some(scheduler.try_borrow().ok()?.as_ref()?.steps()))
+    // A signal handler calls this, possibly after the thread has dropped its thread-locals.
+    SCHEDULER.try_with(|scheduler| Some(scheduler.try_borrow().ok()?.as_ref()?.steps())).ok()?
 }
 
 /// A source of schedules.
