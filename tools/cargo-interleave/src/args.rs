@@ -30,8 +30,9 @@ Usage: cargo interleave test [OPTIONS] [FILTER] [-- TEST_OPTIONS]
 The other OPTIONS, FILTER and TEST_OPTIONS are those of `cargo test`. A failing test prints
 its `replay` command.
 
-The exit status is not zero if a test fails or is unclear, or if no test was explored.
-A test may write files only under std::env::temp_dir(), which is empty in each run.
+The exit status is not zero if a test fails or is unclear, or if no test was explored
+under more than one schedule. A test may write files only under std::env::temp_dir(),
+which is empty in each run.
 
 Not covered: races inside Arc, C code or files, orderings weaker than SeqCst, and doctests.";
 

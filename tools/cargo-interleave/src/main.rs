@@ -169,7 +169,8 @@ fn final_exit_code(
     ensure!(!has(Coverage::Unclear), "the result of some tests is unclear");
     ensure!(
         has(Coverage::Explored),
-        "no test was explored. Spawn two threads or tasks that share a lock, an atomic or a channel. \
+        "no test was explored: each was skipped, or had only one schedule.\n\
+         A test needs two threads or tasks that share a lock, an atomic or a channel. \
          If a sleep keeps them apart, remove it or try `--max-delay 1`"
     );
     println!("{SCOPE}");

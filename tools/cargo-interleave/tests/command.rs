@@ -475,8 +475,8 @@ fn a_pass_says_what_to_try_if_the_test_could_hide_a_race() {
         ("on_one_worker", "but tokio ran on one thread (try --multi-thread) 1 ok"),
         ("--multi-thread lets_a_task", "(try --multi-thread, without pausing time) 1 ok"),
         ("one_after_the_other", "(spawn each call, then await them) 1 ok"),
-        ("in_one_join", "but join! never runs calls in parallel (spawn each call) 1 ok"),
-        ("tasks_that_panic", "(if it should, unwrap the result of each join) 1 ok"),
+        ("in_one_join", "but the futures in a join! never run in parallel (spawn each call) 1 ok"),
+        ("tasks_that_panic", "(if it should, unwrap the result of each JoinHandle) 1 ok"),
     ];
     for (args, caveat) in cases {
         with_tokio(args).assert(PASSED, &[caveat]);

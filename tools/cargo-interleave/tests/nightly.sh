@@ -36,7 +36,7 @@ expect '11 passed; 0 failed' cargo test
 # The lost bytes of `sum` are missed, because a read is not cut once the peer's close has been reported.
 expect '^(1 ok, 10|0 ok, 11) failed, in ' cargo interleave test
 patch --strip 1 <fixes.patch
-expect '^11 ok, 0 failed, in ' cargo interleave test --budget 1
+expect '^11 ok, 0 failed, in ' cargo interleave test
 
 check_tokio() {
     expect '^7 ok, 0 failed, ' cargo interleave test passes::

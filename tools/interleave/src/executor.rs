@@ -43,7 +43,8 @@ thread_local! {
 /// Ends the run in progress because its process is about to end, and returns what it did until then.
 #[cfg(all(feature = "command", target_os = "linux"))]
 pub(crate) fn abandon_run(ending: Ending) -> Option<Run> {
-    let scheduler = SCHEDULER.try_with(|scheduler| scheduler.try_borrow_mut().ok()?.take()).ok()??;
+    let scheduler =
+        SCHEDULER.try_with(|scheduler| scheduler.try_borrow_mut().ok()?.take()).ok()??;
     Some(scheduler.finish(ending))
 }
 

@@ -3,6 +3,7 @@
 use std::sync::atomic::Ordering::Relaxed;
 
 use super::process;
+use crate::search::Outcome;
 
 /// Something that at least one run of the test has done.
 #[derive(Clone, Copy)]
@@ -32,10 +33,10 @@ impl Fact {
 }
 
 /// Tells the command what the search has left out.
-pub(super) fn send() {
+pub(super) fn send(outcome: &Outcome) {
     let caveat = |text| process::send(&["caveat", text]);
     if Fact::JoinedCall.holds() {
-        caveat("join! never runs calls in parallel (spawn each call)");
+        caveat("the futures in a join! never run in parallel (spawn each call)");
     } else if Fact::BuiltRuntime.holds() && !Fact::OverlappedTasks.holds() {
         caveat("it never had two spawned tasks at once (spawn each call, then await them)");
     }
@@ -44,8 +45,13 @@ pub(super) fn send() {
     } else if Fact::OneWorker.holds() {
         caveat("tokio ran on one thread (try --multi-thread)");
     }
+    if matches!(outcome, Outcome::SingleThreaded) {
+        return;
+    }
     if Fact::SurvivedPanic.holds() {
-        caveat("a panic did not fail the test (if it should, unwrap the result of each join)");
+        caveat(
+            "a panic did not fail the test (if it should, unwrap the result of each JoinHandle)",
+        );
     }
     if Fact::WroteFile.holds() {
         caveat("races on its files were not explored");

@@ -22,7 +22,7 @@ pub(super) fn report_early(run: &Run) {
 
 /// Reports the outcome of a search that began at the stopwatch reading `start`.
 pub(super) fn report_outcome(start: Duration, outcome: &Outcome) -> ! {
-    caveats::send();
+    caveats::send(outcome);
     match outcome {
         Outcome::SingleThreaded => report(&["single-threaded"]),
         Outcome::Exhaustive { schedules, preemptions } => {
