@@ -29,4 +29,9 @@ pub(crate) fn scenarios(judge: &mut Judge) {
             assert!(reads.get() == 1, "the file is read {} times", reads.get());
         },
     );
+    judge.check("The file is empty, and is needed twice.", || {
+        let config = Config::default();
+        config.get(String::new);
+        config.get(|| panic!("the file is read again"));
+    });
 }

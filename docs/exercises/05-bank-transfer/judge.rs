@@ -37,6 +37,17 @@ pub(crate) fn scenarios(judge: &mut Judge) {
          account 1 to account 0.",
         || audit(1, 0),
     );
+
+    judge.check("Three accounts are empty. Three transfers go around in a circle.", || {
+        let bank = Bank::new(vec![0; 3]);
+        together([
+            role("alice", || bank.transfer(0, 1, 1)),
+            role("bob", || bank.transfer(1, 2, 2)),
+            role("carol", || bank.transfer(2, 0, 4)),
+        ]);
+        let balances = bank.balances();
+        assert!(balances == [3, -1, -2], "the balances are {balances:?}, not [3, -1, -2]");
+    });
 }
 
 /// Checks that the balances add up at any moment during a transfer.

@@ -49,12 +49,15 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         },
     );
 
-    judge.check("Two tickets are left, and both Alice's and Bob's payments are declined.", || {
-        let shop = Shop::new(2);
-        together(["alice", "bob"].map(|name| role(name, || shop.sell(|| false))));
-        let left = (0..3).filter(|_| shop.sell(|| true)).count();
-        assert!(left == 2, "the number of tickets is {left} afterwards");
-    });
+    for tickets in [1, 2] {
+        let description = format!("The stock is {tickets}, and two payments are declined at once.");
+        judge.check(&description, move || {
+            let shop = Shop::new(tickets);
+            together(["alice", "bob"].map(|name| role(name, || shop.sell(|| false))));
+            let left = (0..3).filter(|_| shop.sell(|| true)).count();
+            assert!(left == tickets as usize, "the stock is {left} afterwards");
+        });
+    }
 }
 
 /// How Alice's slow payment ends.

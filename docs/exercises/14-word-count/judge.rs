@@ -10,8 +10,9 @@ use super::word_count::count_words;
 
 pub(crate) fn scenarios(judge: &mut Judge) {
     judge.spawned_threads = "worker";
-    judge.check("There are two texts, with five words in all.", || {
-        let total = count_words(vec!["to be".to_owned(), "or not to".to_owned()]);
+    judge.preemptions = 1;
+    judge.check("There are three texts with five words in all, and one is empty.", || {
+        let total = count_words(vec!["to be".to_owned(), String::new(), "or not to".to_owned()]);
         assert!(total == 5, "it counts {total} words");
     });
 

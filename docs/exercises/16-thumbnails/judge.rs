@@ -12,6 +12,8 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     judge.spawned_threads = "worker";
     judge.preemptions = 1;
     judge.check("There are four photos.", || convert(4));
+    judge.check("There is one photo.", || convert(1));
+    judge.check("There are no photos.", || convert(0));
     judge.preemptions = 0;
     // `calm` explores only one schedule, which keeps this long scenario fast.
     judge.check("There are 200 photos.", || calm(|| convert(200)));

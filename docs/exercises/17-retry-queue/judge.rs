@@ -22,6 +22,8 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     judge.check("There are four emails, and each fails at least once.", || {
         calm(|| send(&[2, 2, 3, 120]));
     });
+    judge.check("There are no emails.", || send(&[]));
+    judge.check("There are 40 emails, and each fails once.", || calm(|| send(&[2; 40])));
 }
 
 /// Sends one email for each number, which says how many attempts it needs.

@@ -1,7 +1,7 @@
 //! A worker sends emails from a bounded queue. If an attempt fails, it puts the email back into the
 //! queue. After that, nothing moves.
 //!
-//! Fix `send_all`, so that it returns when every email has been sent once.
+//! Fix `send_all`, so that it returns when every email has been sent once. All emails differ.
 
 use std::sync::mpsc;
 use std::thread;

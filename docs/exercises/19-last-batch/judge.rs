@@ -17,6 +17,10 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         );
         judge.check(&description, move || import(last));
     }
+    judge.check("There are no rows.", || {
+        let (_, rows) = mpsc::channel();
+        save_in_batches(rows, |_| panic!("an empty batch is saved"));
+    });
 }
 
 /// Sends the rows 1 to 3, waits until a batch is saved, and then sends the others up to `last`.

@@ -27,17 +27,22 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         || calm(|| publish(MANY_PRICES)),
     );
 
-    judge.check(
-        "The first subscriber has dropped its receiver. Then a price is published.",
-        || {
+    judge.check("Of four subscribers, the first two leave. Then two prices are published.", || {
+        calm(|| {
             let mut feed = Feed::default();
-            drop(feed.subscribe());
-            let second = feed.subscribe();
-            feed.publish(1);
-            until_others_wait();
-            assert!(second.try_recv() == Ok(1), "the second subscriber does not get the price");
-        },
-    );
+            let [_, _, third, fourth] = [(); 4].map(|()| feed.subscribe());
+            for price in [1, 2] {
+                feed.publish(price);
+                until_others_wait();
+                for subscriber in [&third, &fourth] {
+                    assert!(
+                        subscriber.try_recv() == Ok(price),
+                        "a subscriber does not get the price"
+                    );
+                }
+            }
+        })
+    });
 }
 
 /// Publishes the prices from 1 to `prices` to two subscribers. One never reads, and the other

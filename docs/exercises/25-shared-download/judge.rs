@@ -32,8 +32,11 @@ pub(crate) fn scenarios(judge: &mut Judge) {
 fn get_together<const N: usize>(threads: [&str; N], failures: usize) {
     let file = SharedFile::default();
     let downloads = Tally::default();
+    let running = Tally::default();
     let download = || {
+        assert!(running.increment() == 1, "the file is downloaded again while a download runs");
         take_time();
+        running.decrement();
         let attempt = downloads.increment();
         let succeeds = attempt > failures;
         note!("the download {}", if succeeds { "succeeds" } else { "fails" });

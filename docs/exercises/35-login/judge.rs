@@ -27,12 +27,15 @@ pub(crate) fn scenarios(judge: &mut Judge) {
             },
         );
     }
-    judge.check("A user logs in, and the hashing panics.", || {
-        threads_may_panic();
-        let login = require_send(log_in("guess".to_owned(), 0, |_| handler_panics("`hash`")));
-        let result = catch_handler_panic(|| block_on(login));
-        assert!(!matches!(result, Ok(true)), "the user is logged in without a hash");
-    });
+    for stored_hash in [0, u64::MAX] {
+        judge.check("A user logs in, and the hashing panics.", move || {
+            threads_may_panic();
+            let login =
+                require_send(log_in("guess".to_owned(), stored_hash, |_| handler_panics("`hash`")));
+            let result = catch_handler_panic(|| block_on(login));
+            assert!(!matches!(result, Ok(true)), "the user is logged in without a hash");
+        });
+    }
     judge.check("A login is cancelled. The hashing ends only after its task has moved on.", || {
         let has_moved_on = Arc::new(Signal::default());
         let signal = Arc::clone(&has_moved_on);
