@@ -38,6 +38,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         || audit(1, 0),
     );
 
+    judge.preemptions = 1;
     judge.check("Three accounts are empty. Three transfers go around in a circle.", || {
         let bank = Bank::new(vec![0; 3]);
         together([

@@ -8,15 +8,20 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use exercises::{Judge, Signal, Tally};
+use exercises::{Judge, Signal, Tally, calm};
 
 use super::idle_worker::{Job, run_all};
 
 pub(crate) fn scenarios(judge: &mut Judge) {
     judge.spawned_threads = "worker";
-    check_slow_job(judge, 3);
-
+    // With two, a solution that has a dispatcher thread would take too long to check.
     judge.preemptions = 1;
+    judge.check(
+        "There are three jobs. The one that starts first is slow, and ends only after the other \
+         two have run.",
+        || run_behind_slow_job(3),
+    );
+
     judge.check("There are three jobs, and each takes a second.", || {
         let running = Tally::default();
         run_copies(3, move || {
@@ -26,22 +31,18 @@ pub(crate) fn scenarios(judge: &mut Judge) {
             running.decrement();
         });
     });
-    check_slow_job(judge, 10);
+    judge.check("There are ten jobs, and the first ends only after all others have run.", || {
+        calm(|| run_behind_slow_job(10));
+    });
 }
 
-fn check_slow_job(judge: &mut Judge, count: usize) {
-    let description = format!(
-        "There are {count} jobs. The one that starts first is slow, and ends only after the others \
-         have run."
-    );
-    judge.check(&description, move || {
-        let others_are_done = Signal::default();
-        let started = Tally::default();
-        run_copies(count, move || match started.increment() {
-            1 => others_are_done.wait("in its job, which ends after the others"),
-            position if position == count => others_are_done.set(),
-            _ => {}
-        });
+fn run_behind_slow_job(count: usize) {
+    let others_are_done = Signal::default();
+    let started = Tally::default();
+    run_copies(count, move || match started.increment() {
+        1 => others_are_done.wait("in its job, which ends after the others"),
+        position if position == count => others_are_done.set(),
+        _ => {}
     });
 }
 

@@ -176,7 +176,10 @@ impl Checker {
         let output = last_run(&judged.output);
         let Some(status) = judged.status else {
             let seconds = self.timeout.as_secs();
-            let reason = format!("It was stopped after {seconds} s. Does a loop never end?");
+            let reason = format!(
+                "It was stopped after {seconds} s. Does a loop never end?\n\
+                 If it is only slow, set EXERCISES_TIMEOUT to a larger number of seconds."
+            );
             return Ok(Verdict::Aborted { reason, output });
         };
         let Ok(report) = fs::read(directory.join(REPORT_FILE)) else {
