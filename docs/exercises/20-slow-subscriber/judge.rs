@@ -41,7 +41,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
                     );
                 }
             }
-        })
+        });
     });
 }
 

@@ -35,7 +35,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
             for third in endings {
                 let uploads = [first, second, third];
                 judge.check(&format!("Three uploads end like this: {uploads:?}."), move || {
-                    run(&uploads)
+                    run(&uploads);
                 });
             }
         }

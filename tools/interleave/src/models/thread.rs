@@ -294,6 +294,7 @@ impl Builder {
 /// # Errors
 ///
 /// Never fails.
+#[expect(clippy::unnecessary_wraps, reason = "this is the signature in std")]
 pub fn available_parallelism() -> io::Result<NonZero<usize>> {
     Ok(CPUS)
 }
