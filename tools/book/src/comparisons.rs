@@ -7,11 +7,11 @@ use anyhow::{Context as _, bail};
 use bench_results::{Step, median_time, verdict};
 
 use crate::record::{Record, Rows};
-use crate::{mistake, service};
+use crate::service;
 
 /// The pages with generated text, besides those of the recipes.
-pub(crate) const PAGES: [&str; 4] =
-    ["benches/README.md", "docs/channel-or-lock.md", "docs/channels.md", "docs/faults.md"];
+pub(crate) const PAGES: [&str; 3] =
+    ["benches/README.md", "docs/channel-or-lock.md", "docs/channels.md"];
 
 /// Both records.
 pub(crate) struct Comparisons {
@@ -39,7 +39,6 @@ impl Comparisons {
                 "origin" => format!("{}\n", self.recipes.origin),
                 "verdict" => self.verdict(page),
                 "group commit" => self.group_commit().context("raft/crowded has no results")?,
-                "mistakes" => mistake::list(root)?,
                 "service" => {
                     format!("{}\n{}\n", service::table(&self.service.rows), self.service.origin)
                 }

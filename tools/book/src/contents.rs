@@ -27,9 +27,9 @@ const CHANNEL_OR_LOCK: &[&str] =
     &["docs/channel-or-lock.md", "docs/channels.md", "benches/README.md"];
 const BUILD: &[&str] =
     &["docs/exercises.md", "docs/projects.md", "docs/scheduler.md", "docs/lab.md"];
-pub(crate) const CHECKERS: &[&str] =
+const CHECKERS: &[&str] =
     &["tools/interleave/README.md", "tools/cancel-anywhere/README.md", "tools/simnet/README.md"];
-const GUIDES: &[&str] = &["docs/async.md", "docs/faults.md", "docs/backends.md"];
+const GUIDES: &[&str] = &["docs/async.md", "docs/backends.md"];
 const REFERENCE: &[&str] = &["docs/glossary.md", "docs/origin.md"];
 
 /// The pages that are not in the sidebar, each with the page that leads to it. Search finds them too.

@@ -1,14 +1,10 @@
 //! Builds the page of a mistake that has no trace. It shows the test and the items that it uses, and
-//! highlights the assertion that demonstrates the bug. Also builds the list of all common mistakes.
+//! highlights the assertion that demonstrates the bug.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::ops::Range;
-use std::path::{Path, PathBuf};
 
-use crate::contents::CHECKERS;
-use crate::html;
-use crate::repository::{GROUPS, path_to_root, recipes};
+use crate::repository::path_to_root;
 use crate::source::{Page, declared, doc_comment, excerpt, identifiers, title_of_test};
 
 /// Returns a page for each test in a `mistakes.rs` that is not among the `existing` pages.
@@ -29,28 +25,6 @@ pub(crate) fn pages(path: &str, code: &str, existing: &[Page]) -> Vec<Page> {
         }
     }
     pages
-}
-
-/// Collects the section "Common mistakes" of every recipe and checker, for a page in `docs`.
-pub(crate) fn list(root: &Path) -> anyhow::Result<String> {
-    let mut pages = recipes(root, &GROUPS);
-    pages.extend(CHECKERS.iter().map(PathBuf::from));
-
-    let mut all = String::new();
-    for page in pages {
-        let text = fs::read_to_string(root.join(&page))?;
-        let Some((_, section)) = text.split_once("## Common mistakes\n") else { continue };
-        let section = section.split("\n## ").next().unwrap_or_default();
-        let section = html::without(section, "<!-- keywords:", "-->");
-        let title = text.lines().next().unwrap_or_default().trim_start_matches("# ");
-
-        // The section's relative links must now start at `docs`.
-        let folder = format!("../{}/", page.parent().unwrap_or(&page).display());
-        let section = section.trim().replace("](", &format!("]({folder}"));
-        let section = section.replace(&format!("{folder}https:"), "https:");
-        all += &format!("## [{title}]({folder}README.md)\n\n{section}\n\n");
-    }
-    Ok(all)
 }
 
 /// Renders a test, which is in the lines `item`, and those of the `items` that it uses.

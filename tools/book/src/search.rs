@@ -11,7 +11,6 @@ const LISTS: &[&str] = &[
     "README.html",
     "CHANGELOG.html",
     "benches/README.html",
-    "docs/faults.html",
     "docs/origin.html",
     "docs/skill/concurrency-cookbook/SKILL.html",
     "patterns/README.html",

@@ -58,8 +58,6 @@ fn pages_and_the_files_that_they_link_to_are_served() {
         ("/benches/README.html", "Measured on"),
         ("/docs/postgresql.html", "href=\"../docs/backends.html\""),
         ("/search.json", "docs/postgresql.html"),
-        ("/docs/faults.html", "href=\"../patterns/semaphore/README.html\""),
-        ("/docs/faults.html", "href=\"../tools/simnet/README.html\""),
         ("/../../etc/passwd", "HTTP/1.1 404"),
     ] {
         assert!(server.get(path).contains(expected), "{path} lacks {expected}");
