@@ -303,7 +303,7 @@ class SearchIndex {
             return own.filter(trigram => wanted.has(trigram)).length / (own.length + wanted.size);
         };
         return this.#sections
-            .filter(section => section.isTop && /^(patterns|consensus|election)\//.test(section.url))
+            .filter(section => section.isTop && /^(patterns(\/more)?|consensus|election)\/(?!more\/)[^/]+\/README/.test(section.url))
             .map(section => ({ section, score: Math.max(...section.names.map(similarity)) }))
             .sort((one, other) => other.score - one.score)
             .slice(0, count);

@@ -216,8 +216,9 @@ impl LinkedFiles {
 
 /// Returns a link to the page of the recipe, program or tool that contains `file`, if the book has one.
 fn link_to_recipe(root: &Path, file: &str) -> Option<String> {
-    let (group, rest) = file.split_once('/')?;
-    let (recipe, _) = rest.split_once('/')?;
+    let (top, _) = file.split_once('/')?;
+    let group = if file.starts_with("patterns/more/") { "patterns/more" } else { top };
+    let (recipe, _) = file[group.len() + 1..].split_once('/')?;
     let page = format!("{group}/{recipe}/README.md");
     let parts = contents::parts(root).ok()?;
     let is_in_sidebar = parts.iter().any(|part| part.pages.contains(&PathBuf::from(&page)));

@@ -7,6 +7,7 @@ use anyhow::{Context as _, bail};
 use bench_results::{Step, median_time, verdict};
 
 use crate::record::{Record, Rows};
+use crate::repository::{path_to_root, with_slashes};
 use crate::service;
 
 /// The pages with generated text, besides those of the recipes.
@@ -69,7 +70,8 @@ impl Comparisons {
         if clauses.is_empty() {
             return "The variants of this recipe have not been measured yet.\n".to_owned();
         }
-        let explanation = "../../benches/README.md#reading-the-results";
+        let root = path_to_root(&with_slashes(page));
+        let explanation = format!("{root}benches/README.md#reading-the-results");
         format!("**[Verdict]({explanation}):** {}. {}\n", clauses.join("; "), self.recipes.origin)
     }
 }

@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::html;
+use crate::repository::GROUPS;
 
 pub(crate) const FRONT_PAGE: &str = "README.md";
 
@@ -42,6 +43,7 @@ pub(crate) const SUBPAGES: &[(&str, &str)] = &[
     ("tools/interleave/library.md", "tools/interleave/README.md"),
     ("docs/postgresql.md", "docs/backends.md"),
     ("patterns/README.md", FRONT_PAGE),
+    ("patterns/more/README.md", "patterns/README.md"),
     ("consensus/README.md", FRONT_PAGE),
     ("election/README.md", FRONT_PAGE),
     ("examples/README.md", FRONT_PAGE),
@@ -77,7 +79,7 @@ pub(crate) fn parts(root: &Path) -> anyhow::Result<Vec<Part>> {
         Part::new("Build", BUILD),
         Part::new("Check your own code", CHECKERS),
     ];
-    for folder in ["patterns", "consensus", "election", "examples"] {
+    for folder in GROUPS.into_iter().chain(["examples"]) {
         let list = fs::read_to_string(root.join(folder).join("README.md"))?;
         add_listed_pages(&mut parts, folder, &list);
     }

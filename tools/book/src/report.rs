@@ -10,7 +10,7 @@ use bench_results::files::Summary;
 
 use crate::comparisons::{Comparisons, PAGES};
 use crate::record::{self, Origin};
-use crate::repository::{GROUPS, markdown_files, recipes};
+use crate::repository::{markdown_files, recipes};
 use crate::{item_links, plot, service};
 
 /// The number of separate runs, each a process of its own, that a variant has to win.
@@ -47,7 +47,7 @@ fn outdated_files(root: &Path) -> anyhow::Result<Vec<(PathBuf, String)>> {
 
     let overview = plot::overview(&comparisons.recipes).context("a core pattern has no results")?;
     let mut files = vec![(chart_path("channel-or-lock"), overview)];
-    let generated = [PAGES.map(PathBuf::from).to_vec(), recipes(root, &GROUPS)].concat();
+    let generated = [PAGES.map(PathBuf::from).to_vec(), recipes(root)].concat();
     for path in markdown_files(root)? {
         let page = path.strip_prefix(root)?.to_owned();
         let context = || format!("cannot update {}", page.display());

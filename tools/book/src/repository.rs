@@ -5,8 +5,8 @@ use std::{env, fs, io};
 
 use anyhow::Context as _;
 
-/// The top-level folders that contain recipes.
-pub(crate) const GROUPS: [&str; 3] = ["patterns", "consensus", "election"];
+/// The folders that contain recipes. The README of each lists them.
+pub(crate) const GROUPS: [&str; 4] = ["patterns", "patterns/more", "consensus", "election"];
 
 /// Finds the workspace that contains the current folder.
 pub(crate) fn root() -> anyhow::Result<PathBuf> {
@@ -15,19 +15,19 @@ pub(crate) fn root() -> anyhow::Result<PathBuf> {
     root.map(PathBuf::from).context("this folder is not in a clone of the cookbook")
 }
 
-/// Returns the pages of the recipes in some [`GROUPS`], sorted and relative to `root`.
+/// Returns the pages of all recipes, sorted and relative to `root`.
 ///
 /// The paths become URLs, so they are written with slashes on Windows too.
-pub(crate) fn recipes(root: &Path, groups: &[&str]) -> Vec<PathBuf> {
+pub(crate) fn recipes(root: &Path) -> Vec<PathBuf> {
     let mut pages = Vec::new();
-    for group in groups {
+    for group in GROUPS {
         let Ok(folders) = fs::read_dir(root.join(group)) else { continue };
         for folder in folders.flatten() {
             let name = folder.file_name();
             pages.push(PathBuf::from(format!("{group}/{}/README.md", name.display())));
         }
     }
-    pages.retain(|page| root.join(page).is_file());
+    pages.retain(|page| root.join(page).with_file_name("Cargo.toml").is_file());
     pages.sort();
     pages
 }

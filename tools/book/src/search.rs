@@ -14,6 +14,7 @@ const LISTS: &[&str] = &[
     "docs/origin.html",
     "docs/skill/concurrency-cookbook/SKILL.html",
     "patterns/README.html",
+    "patterns/more/README.html",
     "consensus/README.html",
     "election/README.html",
     "examples/README.html",

@@ -54,6 +54,7 @@ fn pages_and_the_files_that_they_link_to_are_served() {
         ("/patterns/semaphore/README.html", "href=\"src/lock.rs.html\""),
         ("/patterns/semaphore/src/lock.rs.html", "id=\"acquire\""),
         ("/patterns/semaphore/src/lock.rs.html", "pub async fn acquire"),
+        ("/patterns/more/retry/src/retry.rs.html", "patterns/more/retry/README.html\">Retry</a>"),
         ("/llms.txt", "(patterns/semaphore/README.html)"),
         ("/benches/README.html", "Measured on"),
         ("/docs/postgresql.html", "href=\"../docs/backends.html\""),

@@ -7,29 +7,29 @@ use std::{env, fs};
 
 fn main() {
     let modules = [
-        Example::of("patterns/actor").insert_after("fn save(_total: u64) {", HANG),
-        Example::of("patterns/single-flight").insert_after("-> String {", HANG),
+        Example::of("patterns/more/actor").insert_after("fn save(_total: u64) {", HANG),
+        Example::of("patterns/more/single-flight").insert_after("-> String {", HANG),
         Example::of("election/lease")
             .insert_after("fn import_orders() {", HANG)
             .replace("async fn import_orders_forever", "pub async fn import_orders_forever"),
-        Example::of("patterns/keyed-queue")
+        Example::of("patterns/more/keyed-queue")
             .insert_after("event: &str) {", HANG)
             .repeat(r#"queue.push("alice", "deposit 100").await.unwrap();"#),
-        Example::of("patterns/pub-sub").repeat(r#"orders.publish("orders/eu", "3 apples");"#),
-        Example::of("patterns/event-log")
+        Example::of("patterns/more/pub-sub").repeat(r#"orders.publish("orders/eu", "3 apples");"#),
+        Example::of("patterns/more/event-log")
             .insert_after("fn main(", "path: &std::path::Path")
             .replace(r#"":memory:""#, "path"),
-        Example::of("patterns/shutdown")
+        Example::of("patterns/more/shutdown")
             .replace("signal()", "tokio::time::sleep(Duration::from_secs(90))"),
-        Example::of("patterns/load-balancer").replace("async fn prices", "pub async fn prices"),
-        Example::of("patterns/pool").replace("TcpStream::connect", "crate::never_connect").replace(
+        Example::of("patterns/more/load-balancer").replace("async fn prices", "pub async fn prices"),
+        Example::of("patterns/more/pool").replace("TcpStream::connect", "crate::never_connect").replace(
             "say_hello(&pool).await",
             "futures_util::future::join_all((0..1000).map(|_| say_hello(&pool))).await.remove(0)",
         ),
-        Example::of("patterns/scheduler")
+        Example::of("patterns/more/scheduler")
             .insert_after("fn clean_up() {", HANG)
             .replace("ctrl_c().await?", "tokio::time::sleep(Duration::from_secs(90)).await"),
-        Example::of("patterns/supervisor")
+        Example::of("patterns/more/supervisor")
             .replace("TcpStream::connect", "crate::never_connect")
             .replace("signal()", "std::future::pending::<()>()"),
     ];
@@ -77,7 +77,7 @@ impl Example {
 
     /// Makes the example's `main` public, and leaves it to the test to start a runtime.
     fn into_module(self) -> String {
-        let (_group, name) = self.recipe.split_once('/').unwrap();
+        let (_group, name) = self.recipe.rsplit_once('/').unwrap();
         let code = self.code.replace("#[tokio::main]", "pub").replace("\nfn main", "\npub fn main");
         format!("pub mod {} {{\n{code}}}\n", name.replace('-', "_"))
     }

@@ -6,7 +6,7 @@
 
 #[expect(dead_code, reason = "the test calls the example's functions, but not its `main`")]
 #[expect(clippy::disallowed_methods, reason = "examples may sleep")]
-#[path = "../../../../patterns/batcher/examples/elasticsearch.rs"]
+#[path = "../../../../patterns/more/batcher/examples/elasticsearch.rs"]
 mod example;
 
 use std::env;

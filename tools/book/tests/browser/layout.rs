@@ -46,7 +46,7 @@ pub(crate) async fn navigate(reader: &Reader<'_>) -> anyhow::Result<()> {
     }
 
     for (folder, heading) in [
-        ("patterns/retry/", "Retry"),
+        ("patterns/more/retry/", "Retry"),
         ("patterns/semaphore", "Semaphore"),
         ("patterns/worker-pool/src/", "Worker pool"),
         ("patterns/", "The patterns folder"),

@@ -46,7 +46,7 @@ async fn arrow_keys_do_not_leave_the_game_or_the_lab(reader: &Reader<'_>) -> any
 }
 
 async fn a_typo_is_corrected(reader: &Reader<'_>) -> anyhow::Result<()> {
-    reader.open("patterns/retry/README.html").await?;
+    reader.open("patterns/more/retry/README.html").await?;
     reader.press(".cb-open-search").await?;
     reader.find(INPUT).await?.send_keys("circut breaker").await?;
     reader.sees("dialog p", "\"circuit\" instead of \"circut\"").await?;

@@ -1,12 +1,12 @@
 //! Checks that the Markdown pages agree with the recipes and examples that exist.
 //!
-//! Every folder in `patterns`, `consensus` and `election` is a recipe, and its README is its page.
+//! Every crate in one of the [`GROUPS`] is a recipe, and its README is its page.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
-const GROUPS: [&str; 3] = ["patterns", "consensus", "election"];
+const GROUPS: [&str; 4] = ["patterns", "patterns/more", "consensus", "election"];
 
 fn read(file: impl AsRef<Path>) -> String {
     fs::read_to_string(Path::new(ROOT).join(file)).unwrap()
@@ -31,6 +31,10 @@ fn subfolders(folders: &[&str]) -> Vec<PathBuf> {
     entries(folders).into_iter().filter(|path| !is_file(path)).collect()
 }
 
+fn recipes() -> Vec<PathBuf> {
+    subfolders(&GROUPS).into_iter().filter(|folder| is_file(&folder.join("Cargo.toml"))).collect()
+}
+
 fn is_file(path: &Path) -> bool {
     Path::new(ROOT).join(path).is_file()
 }
@@ -38,7 +42,7 @@ fn is_file(path: &Path) -> bool {
 /// The book takes its list of recipes and programs from these READMEs.
 #[test]
 fn every_folder_has_its_line_in_the_readme_above_it() {
-    for folder in subfolders(&["patterns", "consensus", "election", "examples", "tools"]) {
+    for folder in [subfolders(&GROUPS), subfolders(&["examples", "tools"])].concat() {
         let list = folder.with_file_name("README.md");
         let line = format!("\n- [`{}`](", name_of(&folder));
         assert!(
@@ -52,7 +56,7 @@ fn every_folder_has_its_line_in_the_readme_above_it() {
 /// Only the recipes and the workspace's dependencies count as crates, and features are not checked.
 #[test]
 fn every_recipe_page_adds_the_crates_that_its_examples_use() {
-    let recipes = subfolders(&GROUPS);
+    let recipes = recipes();
     let manifest = read("Cargo.toml");
     let (_, dependencies) = manifest.split_once("[workspace.dependencies]").unwrap();
     let (dependencies, _) = dependencies.split_once("\n[").unwrap();
@@ -80,7 +84,7 @@ fn every_recipe_page_adds_the_crates_that_its_examples_use() {
 /// Otherwise a broken recipe would hang in `contract`, and never print a trace.
 #[test]
 fn every_recipe_runs_its_schedule_tests_first() {
-    for recipe in subfolders(&GROUPS) {
+    for recipe in recipes() {
         if is_file(&recipe.join("tests/schedules/main.rs")) {
             let is_first = read(recipe.join("Cargo.toml")).contains("name = \"all_schedules\"");
             assert!(is_first, "{} must call its schedule tests `all_schedules`", recipe.display());
@@ -91,7 +95,7 @@ fn every_recipe_runs_its_schedule_tests_first() {
 /// rustdoc and the book hide a line that starts with `# `, but GitHub shows it, and it breaks a paste.
 #[test]
 fn no_recipe_page_has_hidden_lines() {
-    for recipe in subfolders(&GROUPS) {
+    for recipe in recipes() {
         for line in rust_code(&read(recipe.join("README.md"))).lines().map(str::trim) {
             let is_hidden = line == "#" || line.starts_with("# ");
             assert!(!is_hidden, "the page of {} hides a line: {line}", recipe.display());
@@ -133,7 +137,7 @@ fn path_roots(code: &str) -> impl Iterator<Item = &str> {
 /// must enable features if the example requires any. Nothing is run.
 #[test]
 fn every_command_that_runs_an_example_works_as_written() {
-    let mut packages = subfolders(&GROUPS);
+    let mut packages = recipes();
     packages.extend(subfolders(&["examples", "tools"]));
     let mut pages = entries(&["docs"]);
     pages.extend(packages.iter().map(|package| package.join("README.md")));

@@ -83,7 +83,9 @@ fn mirror(recipe: &Recipe, folder: &Path) -> Result<()> {
             let manifest = manifest
                 .replace("version.workspace = true\nedition", "version = \"0.0.0\"\nedition");
             ensure!(manifest.contains("0.0.0"), "{} has no version to replace", path.display());
-            write(&copy, &(manifest + "[dependencies.mutant-switch]\npath = \"../../switch\"\n"))?;
+            let root = "../".repeat(recipe.folder.iter().count());
+            let switch = format!("[dependencies.mutant-switch]\npath = \"{root}switch\"\n");
+            write(&copy, &(manifest + &switch))?;
         } else if path == Path::new("Cargo.lock") {
             fs::copy(original, copy)?;
         } else if is_inside && path.extension().is_some_and(|extension| extension == "rs") {

@@ -288,7 +288,8 @@ impl Recipe {
         }
 
         let root = tool.ancestors().nth(3).context("the tool is in the workspace")?.to_owned();
-        let folder = files.first().context("list at least one file")?.iter().take(2).collect();
+        let first = files.first().context("list at least one file")?;
+        let folder = first.iter().take_while(|part| *part != "src").collect();
         Ok(Self { mirror: root.join("target/mutator").join(name), root, folder, files, harmless })
     }
 

@@ -27,18 +27,18 @@ async fn assert_rate_limiter_connects() {
     let code = "let rate = redis::Rate::per_second(1);
         let limiter = redis::RateLimiter::open(&url, \"api\", rate).await.unwrap();
         limiter.acquire().await.unwrap();";
-    assert_redis_variant_connects("rate-limiter", &["rate", "redis"], code).await;
+    assert_redis_variant_connects("patterns/rate-limiter", &["rate", "redis"], code).await;
 }
 
 async fn assert_pub_sub_connects() {
     let code = "let shop = redis::PubSub::open(&url, \"shop\", 1).await.unwrap();
         shop.publish(\"orders\", 1).await.unwrap();";
-    assert_redis_variant_connects("pub-sub", &["lock", "redis", "topic"], code).await;
+    assert_redis_variant_connects("patterns/more/pub-sub", &["lock", "redis", "topic"], code).await;
 }
 
-/// Copies the `modules` of a recipe, and runs `code` with the `url` of a Redis server.
-async fn assert_redis_variant_connects(recipe: &str, modules: &[&str], code: &str) {
-    let page = read(&format!("patterns/{recipe}/README.md"));
+/// Copies the `modules` of the recipe in `folder`, and runs `code` with the `url` of a Redis server.
+async fn assert_redis_variant_connects(folder: &str, modules: &[&str], code: &str) {
+    let page = read(&format!("{folder}/README.md"));
     let dependencies_row = page.lines().find(|line| line.starts_with("| Dependencies")).unwrap();
     let redis_cell = dependencies_row.split('|').find(|cell| cell.contains("`redis ")).unwrap();
 
@@ -57,7 +57,7 @@ async fn assert_redis_variant_connects(recipe: &str, modules: &[&str], code: &st
     );
     let program = NewCrate::new(code_spans(redis_cell), &main);
     for name in modules {
-        let source = read(&format!("patterns/{recipe}/src/{name}.rs"));
+        let source = read(&format!("{folder}/src/{name}.rs"));
         program.write_source(&format!("{name}.rs"), &source);
     }
 

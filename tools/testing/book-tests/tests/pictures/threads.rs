@@ -14,9 +14,9 @@ use super::ms;
 use super::timeline::Shape::{Bar, Dot, DottedLine};
 use super::timeline::{add_lanes, draw, now, record};
 
-#[path = "../../../../../patterns/byte-queue/src/lock.rs"]
+#[path = "../../../../../patterns/more/byte-queue/src/lock.rs"]
 mod byte_queue;
-#[path = "../../../../../patterns/event-log/src/log.rs"]
+#[path = "../../../../../patterns/more/event-log/src/log.rs"]
 mod event_log;
 
 /// The recipes whose threads block or wait for timeouts in the programs of `core_patterns.rs`.

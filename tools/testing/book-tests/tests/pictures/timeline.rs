@@ -136,6 +136,7 @@ pub(crate) fn title(name: &str) -> String {
     let root = Path::new(ROOT);
     let pages = [
         format!("patterns/{name}/README.md"),
+        format!("patterns/more/{name}/README.md"),
         format!("consensus/{name}/README.md"),
         format!("election/{name}/README.md"),
         format!("docs/{name}.md"),
