@@ -46,6 +46,7 @@ pub(crate) const SUBPAGES: &[(&str, &str)] = &[
     ("patterns/more/README.md", "patterns/README.md"),
     ("consensus/README.md", FRONT_PAGE),
     ("election/README.md", FRONT_PAGE),
+    ("docs/README.md", FRONT_PAGE),
     ("examples/README.md", FRONT_PAGE),
     ("tools/README.md", FRONT_PAGE),
     ("CONTRIBUTING.md", FRONT_PAGE),

@@ -11,6 +11,7 @@ const LISTS: &[&str] = &[
     "README.html",
     "CHANGELOG.html",
     "benches/README.html",
+    "docs/README.html",
     "docs/origin.html",
     "docs/skill/concurrency-cookbook/SKILL.html",
     "patterns/README.html",

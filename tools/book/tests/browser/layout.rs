@@ -50,7 +50,7 @@ pub(crate) async fn navigate(reader: &Reader<'_>) -> anyhow::Result<()> {
         ("patterns/semaphore", "Semaphore"),
         ("patterns/worker-pool/src/", "Worker pool"),
         ("patterns/", "The patterns folder"),
-        ("docs/", "Concurrency Cookbook"),
+        ("docs/", "The docs folder"),
     ] {
         reader.open(folder).await?;
         reader.sees("main h1", heading).await?;

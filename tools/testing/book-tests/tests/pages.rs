@@ -53,6 +53,17 @@ fn every_folder_has_its_line_in_the_readme_above_it() {
     }
 }
 
+#[test]
+fn every_page_in_docs_is_linked_from_its_readme() {
+    let index = read("docs/README.md");
+    for page in entries(&["docs"]) {
+        if page.extension().is_some_and(|end| end == "md") && !page.ends_with("README.md") {
+            let link = format!("]({})", name_of(&page));
+            assert!(index.contains(&link), "docs/README.md has no link to {}", page.display());
+        }
+    }
+}
+
 /// Only the recipes and the workspace's dependencies count as crates, and features are not checked.
 #[test]
 fn every_recipe_page_adds_the_crates_that_its_examples_use() {
