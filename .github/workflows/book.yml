@@ -18,7 +18,7 @@ jobs:
       - uses: actions/checkout@v5
       - run: rustup default 1.95
       - run: rustup target add wasm32-unknown-unknown # for the Raft lab
-      - run: cargo run --release -- build target/book
+      - run: cargo run -- build target/book
       - uses: actions/upload-pages-artifact@v4
         with:
           path: target/book

@@ -13,7 +13,7 @@ export async function playScene(scene) {
 }
 
 async function playOnServer(run) {
-    const advice = 'Your own actions need the book\'s server. Start it with <code>cargo run --release</code> in the repository.';
+    const advice = 'Your own actions need the book\'s server. Start it with <code>cargo run</code> in the repository.';
     const response = await get(`play?${run}`, advice);
     return response.json();
 }

@@ -1,6 +1,6 @@
 //! The service study of the book's chapter "Channel or lock?": an axum server under a rising load.
 //!
-//! `cargo run --release -- report service` runs this program and draws its charts. The program
+//! `cargo run -- report service` runs this program and draws its charts. The program
 //! prints one [`Step`] per line as JSON, and its progress to standard error.
 
 mod load;

@@ -1,4 +1,4 @@
-//! The program behind `cargo run --release`: it serves the book, and measures the recipes.
+//! The program behind `cargo run`: it serves the book, and measures the recipes.
 
 mod book;
 mod chart;
@@ -34,15 +34,15 @@ const DEFAULT_PORT: u16 = 7878;
 const HELP: &str = "\
 The Concurrency Cookbook
 
-cargo run --release                       serves the book on http://127.0.0.1:7878 until Ctrl-C
-cargo run --release -- --port 8000        on another port
-cargo run --release -- build FOLDER       writes the book into a folder, for a web server; its Raft
-                                          lab needs `rustup target add wasm32-unknown-unknown`
-cargo run --release -- build FOLDER --no-wasm
-                                          without that target; the lab only plays its prepared scenes
-cargo run --release -- report NAME..      measures for some minutes, and draws the charts; the names
-                                          are recipes and service
-cargo run --release -- redraw             updates the charts, generated text and links to code
+cargo run                       serves the book on http://127.0.0.1:7878 until Ctrl-C
+cargo run -- --port 8000        on another port
+cargo run -- build FOLDER       writes the book into a folder, for a web server; its Raft lab needs
+                                `rustup target add wasm32-unknown-unknown`
+cargo run -- build FOLDER --no-wasm
+                                without that target; the lab only plays its prepared scenes
+cargo run -- report NAME..      measures optimized builds for some minutes, and draws the charts;
+                                the names are recipes and service
+cargo run -- redraw             updates the charts, generated text and links to code
 ";
 
 /// Runs the command that the arguments of the process name.

@@ -149,6 +149,6 @@ mod tests {
         let outdated: Vec<_> =
             outdated_files(root).unwrap().into_iter().map(|(path, _)| path).collect();
 
-        assert!(outdated.is_empty(), "run `cargo run --release -- redraw` to update {outdated:?}");
+        assert!(outdated.is_empty(), "run `cargo run -- redraw` to update {outdated:?}");
     }
 }
