@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::{fs, thread};
 
 use anyhow::Context as _;
 use mdbook_html::HtmlHandlebars;
@@ -51,10 +51,7 @@ pub(crate) fn render(root: &Path) -> anyhow::Result<Site> {
     unlisted.extend(linked.pages.into_values());
 
     let urls: Vec<_> = listed.iter().map(|page| page.url.clone()).collect();
-    let mut site = run_mdbook(root, items)?;
-    for chapters in unlisted.chunks(PAGES_PER_RUN) {
-        add_unlisted_pages(&mut site, root, chapters)?;
-    }
+    let mut site = render_pages(root, items, &unlisted)?;
     site.insert("llms.txt".to_owned(), llms_txt(&listed).into_bytes());
     for picture in linked.pictures {
         let bytes = fs::read(root.join(&picture))?;
@@ -108,12 +105,28 @@ fn run_mdbook(root: &Path, items: Vec<BookItem>) -> anyhow::Result<Site> {
     Ok(site)
 }
 
-/// Adds pages that have the book's sidebar, but are not listed in it.
+/// Renders the pages of the sidebar and the `unlisted` ones, with a thread for each run of mdBook.
 ///
-/// mdBook lists every page that it renders, so they are rendered as a book of their own.
-fn add_unlisted_pages(site: &mut Site, root: &Path, chapters: &[Chapter]) -> anyhow::Result<()> {
-    let other = run_mdbook(root, chapters.iter().cloned().map(BookItem::from).collect())?;
-    let their_sidebar = sidebar_script(&other)?;
+/// mdBook lists every page that it renders, so the unlisted ones are rendered as books of their own.
+fn render_pages(root: &Path, items: Vec<BookItem>, unlisted: &[Chapter]) -> anyhow::Result<Site> {
+    thread::scope(|scope| {
+        let mut runs = Vec::new();
+        for chapters in unlisted.chunks(PAGES_PER_RUN) {
+            let items = chapters.iter().cloned().map(BookItem::from).collect();
+            runs.push((chapters, scope.spawn(|| run_mdbook(root, items))));
+        }
+        let mut site = run_mdbook(root, items)?;
+        for (chapters, run) in runs {
+            let other = run.join().expect("mdBook does not panic")?;
+            copy_pages(&mut site, &other, chapters)?;
+        }
+        Ok(site)
+    })
+}
+
+/// Copies pages from another book, and gives them the sidebar of `site`.
+fn copy_pages(site: &mut Site, other: &Site, chapters: &[Chapter]) -> anyhow::Result<()> {
+    let their_sidebar = sidebar_script(other)?;
     let our_sidebar = sidebar_script(site)?;
     for path in chapters.iter().filter_map(|chapter| chapter.path.as_ref()) {
         let url = with_slashes(&path.with_extension("html"));
