@@ -6,8 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::marker::PhantomData;
-use std::thread;
 use std::time::Duration;
+use std::{env, thread};
 
 use simnet::NodeId;
 use stateright::{Checker, Model, Property};
@@ -23,6 +23,11 @@ pub struct Bounds {
     pub nodes: NodeId,
     pub timeouts: u32,
     pub crashes: u32,
+}
+
+/// Returns `timeouts` if the variable `CI` is set, and otherwise one less, which has far fewer states.
+pub fn fewer_outside_ci(timeouts: u32) -> u32 {
+    if env::var_os("CI").is_some() { timeouts } else { timeouts - 1 }
 }
 
 /// Explores every state within `bounds`, and panics with the steps that break a property.
