@@ -3,6 +3,7 @@
 //!
 //! It runs on two small crates, `tests/fixture` and `tests/tokio-fixture`, whose tests are written
 //! to pass, fail or be skipped. The filters in the commands below are names of those tests.
+//! Building the second crate with the checker takes minutes, so only `--ignored` runs its tests.
 #![cfg(all(target_os = "linux", target_env = "gnu"))]
 
 #[path = "tokio-fixture/src/sockets.rs"]
@@ -276,6 +277,7 @@ fn the_users_own_crates_are_instrumented_or_else_an_error() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn the_code_that_another_attribute_adds_is_part_of_each_run() {
     with_tokio("another_attribute").assert(PASSED, &["1 ok, 0 failed"]);
 }
@@ -384,18 +386,21 @@ fn with_tokio(args: &str) -> Run {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn a_test_that_never_reaches_its_end_does_not_pass() {
     let run = with_tokio("--budget 0.05 next_to_a_heartbeat");
     run.assert(ERROR, &["unclear: no run reached its end", "0 ok, 0 failed, 2 unclear"]);
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn correct_tokio_tests_pass() {
     let run = with_tokio("--budget 0.5 passes");
     run.assert(PASSED, &["7 ok, 0 failed, 4 single-threaded"]);
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn a_race_between_tasks_is_found_and_replayed() {
     let run = with_tokio("--budget 20 between_two_locks");
     run.assert(
@@ -408,6 +413,7 @@ fn a_race_between_tasks_is_found_and_replayed() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn a_race_across_an_await_is_found_and_replayed_on_one_thread() {
     let run = with_tokio("--budget 20 across_an_await");
     let marker = "task 1 ---- yields ---- // before ";
@@ -417,12 +423,14 @@ fn a_race_across_an_await_is_found_and_replayed_on_one_thread() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn a_deadlock_between_tasks_is_found() {
     let run = with_tokio("--budget 20 opposite_orders");
     run.assert(FAILED, &["FAILED with 1 preemption", "second.lock().await; // waits forever"]);
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn a_futurelock_is_named_with_the_place_where_its_task_waits() {
     let cases = [
         ("first_in_line", "main", "*total.lock().await += 1;"),
@@ -441,6 +449,7 @@ fn a_futurelock_is_named_with_the_place_where_its_task_waits() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn other_failures_are_not_called_a_futurelock() {
     let run = with_tokio("hangs::other::");
     run.assert(FAILED, &["0 ok, 3 failed"]);
@@ -448,17 +457,20 @@ fn other_failures_are_not_called_a_futurelock() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn a_task_can_be_preempted_just_before_it_ends() {
     with_tokio("--budget 20 assumed_to_have_finished")
         .assert(FAILED, &["failed: task.is_finished()"]);
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn a_worker_that_has_caught_a_panic_is_no_longer_panicking() {
     with_tokio("a_panic_in_a_task").assert(FAILED, &["main panicked: called `Result::unwrap()`"]);
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn every_branch_of_select_is_polled_first() {
     let run = with_tokio("--budget 20 select_order");
     run.assert(
@@ -468,6 +480,7 @@ fn every_branch_of_select_is_polled_first() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn a_pass_says_what_to_try_if_the_test_could_hide_a_race() {
     // Each text runs up to the summary, so that there can be no further caveat.
     let cases = [
@@ -488,6 +501,7 @@ fn a_pass_says_what_to_try_if_the_test_could_hide_a_race() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn current_thread_tests_get_workers_only_on_request() {
     let run = with_tokio("--budget 20 --multi-thread needs_threads");
     run.assert(FAILED, &["paid out twice"]);
@@ -497,6 +511,7 @@ fn current_thread_tests_get_workers_only_on_request() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn a_tokio_test_with_a_unix_socket_is_skipped() {
     with_tokio("for_a_socket")
         .assert(ERROR, &["skipped: it waits for a pipe, a pair of Unix sockets"]);
@@ -504,6 +519,7 @@ fn a_tokio_test_with_a_unix_socket_is_skipped() {
 
 /// The module `real_sockets` runs the same tests on the real kernel.
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn simulated_sockets_behave_like_real_ones() {
     let run = with_tokio("sockets::");
     run.assert(PASSED, &["exploring 10 tests", "0 failed"]);
@@ -511,12 +527,14 @@ fn simulated_sockets_behave_like_real_ones() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn a_short_write_is_found() {
     let run = with_tokio("--budget 20 short_write");
     run.assert(FAILED, &["FAILED with 1 preemption", "the socket accepts only 1 of 5 bytes"]);
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn a_timer_in_the_middle_of_a_message_is_found_and_replayed() {
     let run = with_tokio("--budget 20 slow_read");
     let events = ["only 1 of 4 bytes have arrived", "a timer fires before the other bytes arrive"];
@@ -525,6 +543,7 @@ fn a_timer_in_the_middle_of_a_message_is_found_and_replayed() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn a_failure_is_reported_even_if_the_test_itself_takes_one_read_for_a_message() {
     with_tokio("--budget 20 own_read").assert(FAILED, &["of 5 bytes have arrived"]);
 }

@@ -152,6 +152,7 @@ fn the_checker_replaces_what_it_supports_and_the_reader_is_told_about_the_rest()
 }
 
 #[test]
+#[ignore = "takes a minute, and is run by .ci/nightly mutants"]
 fn common_bugs_in_raft_are_shown_in_30_steps_and_a_literal_figure_2_passes() {
     let project = Path::new(REPOSITORY).join("docs/projects/raft");
     let recipe = fs::read_to_string(source(&project)).unwrap();

@@ -22,7 +22,18 @@ const PASSED: Option<i32> = Some(0);
 const FAILED: Option<i32> = Some(1);
 
 #[test]
-fn broken_programs_and_shortcuts_fail_and_solutions_pass() {
+fn broken_programs_fail_and_solutions_pass() {
+    check_all(Attempt::is_shown_to_the_reader);
+}
+
+#[test]
+#[ignore = "takes minutes, and is run by .ci/nightly mutants"]
+fn shortcuts_fail_and_other_correct_answers_pass() {
+    check_all(|attempt| !attempt.is_shown_to_the_reader());
+}
+
+/// Checks the selected attempts, of all exercises or of those that `EXERCISE` names.
+fn check_all(is_selected: fn(&Attempt) -> bool) {
     let filter = env::var("EXERCISE").unwrap_or_default();
     let mut attempts = Vec::new();
     for folder in folders() {
@@ -30,6 +41,7 @@ fn broken_programs_and_shortcuts_fail_and_solutions_pass() {
             attempts.extend(Attempt::load_all(&folder));
         }
     }
+    attempts.retain(is_selected);
     let count = attempts.len();
     assert!(count > 0, "no folder's name contains `{filter}`");
 
@@ -104,6 +116,11 @@ impl Attempt {
             rejection: None,
         });
         attempts
+    }
+
+    /// Returns whether this is the broken program or `solution.rs`.
+    fn is_shown_to_the_reader(&self) -> bool {
+        self.name == "reject: the original" || self.name == "solution.rs"
     }
 
     /// Parses one entry of `attempts.diff`, and applies its hunks to the broken program.
