@@ -3,7 +3,7 @@
 //!
 //! It runs on two small crates, `tests/fixture` and `tests/tokio-fixture`, whose tests are written
 //! to pass, fail or be skipped. The filters in the commands below are names of those tests.
-//! Building the second crate with the checker takes minutes, so only `--ignored` runs its tests.
+//! Building both crates with the checker takes minutes, so most of these tests need `--ignored`.
 #![cfg(all(target_os = "linux", target_env = "gnu"))]
 
 #[path = "tokio-fixture/src/sockets.rs"]
@@ -89,7 +89,7 @@ fn run(command: &mut Command) -> Run {
 
 #[test]
 fn correct_tests_pass_and_say_what_was_checked() {
-    let run = interleave("test passes --budget 1");
+    let run = interleave("test --test cases passes --budget 1");
     run.assert(PASSED, &["exploring 10 tests of cases, 1 s each", "10 ok, 0 failed, 1 ignored"]);
     run.assert(PASSED, &["passes::two_threads ok all "]);
     let many_threads = run.stdout.lines().find(|line| line.contains("many_threads")).unwrap();
@@ -100,7 +100,7 @@ fn correct_tests_pass_and_say_what_was_checked() {
 
 #[test]
 fn a_race_is_found_and_replayed() {
-    let run = interleave("test a_seat_is_sold_once --budget 60");
+    let run = interleave("test --test cases a_seat_is_sold_once --budget 60");
     let marker = "---- preempted ---- // before `lock` in lib.rs:25";
     run.assert(FAILED, &["FAILED with 1 preemption", "lib.rs:24", marker, "sold twice"]);
     assert!(!run.text.contains("sold Some"), "the output of thousands of runs is hidden");
@@ -113,6 +113,7 @@ fn a_race_is_found_and_replayed() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn a_race_on_a_static_is_found_and_replayed() {
     let run = interleave("test fails::with_a_static --budget 60");
     run.assert(FAILED, &["FAILED with 1 preemption", "left: 1"]);
@@ -133,18 +134,21 @@ fn the_watchdog_kills_a_process_that_hangs() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn a_deadlock_in_parking_lot_is_found() {
     interleave("test with_a_deadlock --budget 60")
         .assert(FAILED, &["FAILED with 1 preemption", "deadlock"]);
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn a_trace_shows_the_lines_that_run_during_a_panic() {
     interleave("test while_unwinding --budget 60")
         .assert(FAILED, &["T1 self.0.fetch_add(1, SeqCst);"]);
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn memory_errors_and_crashes_fail_with_a_trace() {
     let run = interleave("test --test hard memory:: --budget 60");
     run.assert(FAILED, &["---- preempted ---- // after `load` in hard.rs", "it read garbage"]);
@@ -156,6 +160,7 @@ fn memory_errors_and_crashes_fail_with_a_trace() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn the_beginning_of_a_long_test_is_explored() {
     let run = interleave("test --test hard --budget 0.05 -- long::correct in_the_loop");
     run.assert(FAILED, &["of its beginning passed", "0 ok, 1 failed, 2 unclear"]);
@@ -163,6 +168,7 @@ fn the_beginning_of_a_long_test_is_explored() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn a_long_failure_is_shrunk_to_two_screens() {
     let run = interleave("test --test hard at_the_end --budget 3");
     run.assert(FAILED, &["FAILED with 1 preemption", "---- preempted ----", "All steps: /"]);
@@ -171,6 +177,7 @@ fn a_long_failure_is_shrunk_to_two_screens() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn threads_that_poll_do_not_starve_others_but_a_livelock_fails() {
     let run = interleave("test --test hard --budget 1 -- polls_a_mutex measures_time");
     run.assert(PASSED, &["2 ok, 0 failed"]);
@@ -180,6 +187,7 @@ fn threads_that_poll_do_not_starve_others_but_a_livelock_fails() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn a_timeout_expires_early_only_within_the_allowed_delay() {
     interleave("test --test hard of_10_ms").assert(PASSED, &["1 ok, 0 failed"]);
 
@@ -189,12 +197,14 @@ fn a_timeout_expires_early_only_within_the_allowed_delay() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn errors_and_unexpected_panics_fail_a_test() {
     let run = interleave("test -- with_an_error with_another_panic");
     run.assert(FAILED, &[r#"returned Err("no luck")"#, r#""that" does not contain "this""#]);
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn tests_with_outside_effects_are_skipped() {
     let run = interleave("test skipped");
     run.assert(ERROR, &["no test was explored"]);
@@ -206,12 +216,14 @@ fn tests_with_outside_effects_are_skipped() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn a_skip_is_no_error_if_a_test_in_any_binary_was_explored() {
     interleave("test -- its_allocator two_threads")
         .assert(PASSED, &["1 skipped", "Races inside `Arc`"]);
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn selecting_no_test_is_an_error() {
     for filter in ["a_misspelled_name", "by_being_ignored"] {
         interleave(&format!("test {filter}")).assert(ERROR, &["no test was selected"]);
@@ -225,22 +237,26 @@ fn verdicts(args: &str) -> Run {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn a_race_that_an_earlier_run_would_hide_in_a_static_is_found() {
     verdicts("--budget 20 on_a_static").assert(FAILED, &["FAILED with 1 preemption"]);
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn a_test_with_one_schedule_does_not_count_as_explored() {
     let parts = ["1 schedule: no switch point offered a choice", "no test was explored"];
     verdicts("last_owner").assert(ERROR, &parts);
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn the_number_of_cpus_does_not_depend_on_the_machine() {
     verdicts("counts_the_cpus").assert(ERROR, &["0 failed, 1 single-threaded"]);
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn a_schedule_that_has_to_be_stopped_fails_if_the_first_one_passed() {
     let run = verdicts("--budget 1 after_a_race::");
     run.assert(FAILED, &["0 ok, 3 failed", "crashed: endless loop", "see the report"]);
@@ -250,11 +266,13 @@ fn a_schedule_that_has_to_be_stopped_fails_if_the_first_one_passed() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn the_checkers_timer_may_fire_just_after_a_run() {
     verdicts("late_timer_signal").assert(ERROR, &["0 failed, 1 single-threaded"]);
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn an_unclear_result_is_an_error() {
     let cases = [
         ("blocks_only", "unclear: its first schedule passed, but under another one it blocks"),
@@ -270,6 +288,7 @@ fn an_unclear_result_is_an_error() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn the_users_own_crates_are_instrumented_or_else_an_error() {
     verdicts("--budget 20 in_other_crates").assert(FAILED, &["FAILED with 1 preemption"]);
     verdicts("--features tracing-ids/unknown in_other_crates")
@@ -283,6 +302,7 @@ fn the_code_that_another_attribute_adds_is_part_of_each_run() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn each_run_may_write_only_to_an_empty_folder_which_is_removed() {
     let _turn = take_turn();
     let kept = target_dir().join("kept");
@@ -300,6 +320,7 @@ fn each_run_may_write_only_to_an_empty_folder_which_is_removed() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn the_seed_selects_the_random_schedules() {
     let order = |seed: u32| {
         let run = verdicts(&format!("--budget 20 --seed {seed} in_a_random_order"));
@@ -311,6 +332,7 @@ fn the_seed_selects_the_random_schedules() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn tests_are_selected_as_in_cargo() {
     interleave("test --lib").assert(ERROR, &["0 ok, 0 failed, 1 single-threaded"]);
     interleave("test --test cases -- --ignored").assert(FAILED, &["it was run", "0 ok, 1 failed"]);
@@ -319,6 +341,7 @@ fn tests_are_selected_as_in_cargo() {
 
 /// Without the first argument the checker cannot be linked, and without the second it is not used.
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn a_toolchain_that_does_not_fit_is_an_error_and_not_a_skip() {
     let _turn = take_turn();
     interleave_now("test --lib").assert(ERROR, &["1 single-threaded"]);
@@ -342,11 +365,13 @@ fn a_toolchain_that_does_not_fit_is_an_error_and_not_a_skip() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn the_methods_of_newer_versions_of_std_are_available() {
     interleave("test --test newer_std").assert(ERROR, &["0 failed, 1 single-threaded"]);
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn tests_that_do_not_compile_with_the_checker_are_an_error_and_not_a_skip() {
     let run = interleave("test --test newer_std --features extra");
     run.assert(ERROR, &["cannot explore `newer_std`", "`from_the_future`"]);
@@ -375,6 +400,7 @@ fn the_command_pins_the_version_of_shuttle_that_the_library_is_tested_with() {
 }
 
 #[test]
+#[ignore = "run by .ci/nightly tokio-services"]
 fn replaying_an_unknown_test_is_an_error() {
     interleave("replay cases::missing default")
         .assert(ERROR, &["there is no test `cases::missing`"]);
