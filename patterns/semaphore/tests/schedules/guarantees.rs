@@ -106,7 +106,7 @@ fn the_loser_of_a_race_for_the_last_permit_releases_nothing() {
 }
 
 #[test]
-fn an_attempt_that_fails_halfway_keeps_no_permits() {
+fn a_failed_attempt_keeps_no_permits() {
     let schedules = holds(2, || {
         let semaphore = Semaphore::new(2);
         let other = spawn(&semaphore, |semaphore| drop(semaphore.try_acquire_many(2)));
