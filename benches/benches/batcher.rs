@@ -19,8 +19,7 @@ const AGE: Duration = Duration::from_secs(1);
 type Batches = BoxStream<'static, Vec<u64>>;
 
 fn main() {
-    let mut run =
-        Run::start("batcher", "time between two items of one producer", benches::criterion());
+    let mut run = Run::start("batcher", "item");
     run.group("alone", ALONE, alone);
     run.sweep("contended", CONTENDED, WORK, contended);
     run.finish();
@@ -60,7 +59,7 @@ fn add_items<B: Batcher>(bencher: &mut Bencher<'_>, load: &Load) {
         let sizes = timed.results.iter().flatten().next().expect("the consumer has a result");
         assert_eq!(sizes.iter().sum::<usize>(), load.callers * items as usize, "an item was lost");
         assert!(sizes.iter().all(|&size| size <= ITEMS), "a batch was too large");
-        timed.elapsed
+        timed.elapsed.div_f64(load.callers as f64)
     });
 }
 

@@ -14,7 +14,7 @@ const SENDERS: Sweep = Sweep { values: &[1.0, 2.0, 8.0], unit: "senders" };
 const CAPACITY: usize = 1_024;
 
 fn main() {
-    let mut run = Run::start("channels", "time per message", benches::criterion());
+    let mut run = Run::start("channels", "message");
     run.sweep("threads", THREADS, SENDERS, threads);
     run.sweep("tasks", TASKS, SENDERS, tasks);
     run.finish();

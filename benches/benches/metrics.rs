@@ -8,7 +8,7 @@ use criterion::{Bencher, BenchmarkId};
 const DISTANCE: Sweep = Sweep { values: &[8.0, 16.0, 32.0, 64.0, 128.0], unit: "bytes apart" };
 
 fn main() {
-    let mut run = Run::start("metrics", "time per update", benches::criterion());
+    let mut run = Run::start("metrics", "update");
     run.sweep("contended", CONTENDED, DISTANCE, contended);
     run.finish();
 }
@@ -38,6 +38,6 @@ fn update(bencher: &mut Bencher<'_>, bytes_apart: usize) {
         for counter in counters {
             assert_eq!(counter.load(Relaxed), updates, "the threads shared a counter");
         }
-        timed.elapsed
+        timed.per_caller()
     });
 }

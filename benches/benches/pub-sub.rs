@@ -18,7 +18,7 @@ const SUBSCRIBERS: Sweep = Sweep { values: &[2.0, 8.0, 64.0], unit: "subscribers
 const BURST: u64 = 32;
 
 fn main() {
-    let mut run = Run::start("pub-sub", "time to reach every subscriber", benches::criterion());
+    let mut run = Run::start("pub-sub", "received message");
     run.sweep("on one topic", ONE_TOPIC, SUBSCRIBERS, one_topic);
     run.sweep("on many topics", MANY_TOPICS, SUBSCRIBERS, many_topics);
     run.finish();
@@ -64,7 +64,7 @@ fn deliver<B: Broker>(bencher: &mut Bencher<'_>, audience: &Audience) {
 
         let timed = time_tasks(&runtime, tasks);
         assert_eq!(timed.results, vec![messages; audience.subscribers + 1], "a wrong delivery");
-        timed.elapsed
+        timed.elapsed.div_f64(audience.subscribers as f64)
     });
 }
 

@@ -20,11 +20,7 @@ const WRITES: Sweep = Sweep { values: &[0.1, 1.0, 10.0, 50.0], unit: "percent wr
 const CAPACITY: usize = 1_024;
 
 fn main() {
-    let mut run = Run::start(
-        "shared_state",
-        "time per call, with the wait for other callers",
-        benches::criterion(),
-    );
+    let mut run = Run::start("shared_state", "call");
     run.sweep("counter", COUNTER, CALLERS, counter);
     run.sweep("updates", UPDATES, WORK, updates);
     run.sweep("reads", READS, WRITES, reads);
@@ -41,20 +37,21 @@ fn counter(group: &mut Group<'_>, threads: f64) {
     group.bench_with_input(id("owner"), &mix, on_threads::<Owner>);
 }
 
-const UPDATES: &str = "Four threads per core update the state, and wait for the result.";
+const UPDATES: &str = "Four threads per core, up to 32, update the state, and wait for the result.";
 
 fn updates(group: &mut Group<'_>, micros: f64) {
     let id = |name| BenchmarkId::new(name, micros);
-    let mix = Mix { load: Load::contended(micros), calls_per_write: 1 };
+    let mix = Mix { load: Load::contended_threads(micros), calls_per_write: 1 };
     group.bench_with_input(id("Mutex"), &mix, on_threads::<Mutex<_>>);
     group.bench_with_input(id("owner"), &mix, on_threads::<Owner>);
 }
 
-const READS: &str = "Four threads per core read or update the state, with 0.1 us of work per call.";
+const READS: &str = "Four threads per core, up to 32, read or update the state for 0.1 us.";
 
 fn reads(group: &mut Group<'_>, percent: f64) {
     let id = |name| BenchmarkId::new(name, percent);
-    let mix = Mix { load: Load::contended(0.1), calls_per_write: (100.0 / percent).round() as u64 };
+    let calls_per_write = (100.0 / percent).round() as u64;
+    let mix = Mix { load: Load::contended_threads(0.1), calls_per_write };
     group.bench_with_input(id("Mutex"), &mix, on_threads::<Mutex<_>>);
     group.bench_with_input(id("RwLock"), &mix, on_threads::<RwLock<_>>);
 }
@@ -76,7 +73,7 @@ fn on_threads<S: State>(bencher: &mut Bencher<'_>, &Mix { load, calls_per_write 
         });
         let writes = load.callers as u64 * calls.div_ceil(calls_per_write);
         assert_eq!(state.call(Call::READ), writes, "a write was lost");
-        timed.elapsed
+        timed.per_caller()
     });
 }
 

@@ -11,7 +11,7 @@ use std::{fs, io};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::{Estimate, Row, Table};
+use crate::{Row, Table};
 
 /// The benchmarks that criterion's folder held at one moment.
 #[derive(Debug)]
@@ -48,9 +48,8 @@ impl Snapshot {
             let id: Benchmark = read_json(path)?;
             if id.group_id == group && id.value_str == value.map(|value| value.to_string()) {
                 let Estimates { mean } = read_json(&path.with_file_name("estimates.json"))?;
-                let Interval { lower_bound: low, upper_bound: high } = mean.confidence_interval;
                 let name = id.function_id.unwrap_or_else(|| "time".to_owned());
-                times.insert(name, Estimate { low, mean: mean.point_estimate, high });
+                times.insert(name, mean.point_estimate);
             }
         }
         Ok(Row { value, times })
@@ -67,14 +66,21 @@ pub struct Summary {
     cargo: Option<u32>,
     saved: SystemTime,
     pub tables: Vec<Table>,
+    /// Whether the cores were busy before or after any of the targets.
+    pub was_busy: bool,
 }
 
 impl Summary {
     /// The name ends in the version of the format.
-    const FILE: &str = "summary-1.json";
+    const FILE: &str = "summary-2.json";
 
     /// The longest time that cargo may take from one target to the next.
     const MAX_PAUSE: Duration = Duration::from_secs(30);
+
+    /// Starts the summary of a command.
+    pub fn new(cargo: Option<u32>) -> Self {
+        Self { cargo, saved: SystemTime::now(), tables: Vec::new(), was_busy: false }
+    }
 
     /// Removes the summary from a folder, if there is one.
     pub fn take(folder: &Path) -> Option<Self> {
@@ -91,14 +97,14 @@ impl Summary {
         self.cargo == cargo && is_recent && is_next
     }
 
-    /// Leaves tables for the next target.
+    /// Leaves the summary for the next target.
     ///
     /// # Errors
     ///
     /// If the file cannot be written.
-    pub fn save(folder: &Path, cargo: Option<u32>, tables: Vec<Table>) -> io::Result<()> {
-        let summary = Self { cargo, saved: SystemTime::now(), tables };
-        fs::write(folder.join(Self::FILE), serde_json::to_string(&summary)?)
+    pub fn save(mut self, folder: &Path) -> io::Result<()> {
+        self.saved = SystemTime::now();
+        fs::write(folder.join(Self::FILE), serde_json::to_string(&self)?)
     }
 }
 
@@ -119,13 +125,6 @@ struct Estimates {
 #[derive(Deserialize)]
 struct Statistic {
     point_estimate: f64,
-    confidence_interval: Interval,
-}
-
-#[derive(Deserialize)]
-struct Interval {
-    lower_bound: f64,
-    upper_bound: f64,
 }
 
 fn find_saved(folder: &Path) -> io::Result<BTreeSet<Saved>> {
@@ -157,8 +156,7 @@ mod tests {
     fn save(folder: &Path, contender: &str, modified: SystemTime) {
         let folder = folder.join("alone").join(contender).join("new");
         fs::create_dir_all(&folder).unwrap();
-        let interval = json!({"lower_bound": 1, "upper_bound": 3});
-        let estimates = json!({"mean": {"point_estimate": 2, "confidence_interval": interval}});
+        let estimates = json!({"mean": {"point_estimate": 2}});
         fs::write(folder.join("estimates.json"), estimates.to_string()).unwrap();
         let id = json!({"group_id": "alone", "function_id": contender});
         let file = File::create(folder.join("benchmark.json")).unwrap();
@@ -184,8 +182,8 @@ mod tests {
     #[test]
     fn a_summary_has_only_the_tables_of_one_command() {
         let folder = tempfile::tempdir().unwrap();
-        let table = Table { target: "raft".into(), ..Table::default() };
-        Summary::save(folder.path(), Some(1), vec![table]).unwrap();
+        let tables = vec![Table { target: "raft".into(), ..Table::default() }];
+        Summary { tables, ..Summary::new(Some(1)) }.save(folder.path()).unwrap();
         let mut summary = Summary::take(folder.path()).unwrap();
 
         assert!(Summary::take(folder.path()).is_none());

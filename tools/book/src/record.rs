@@ -9,12 +9,12 @@ use std::path::{Path, PathBuf};
 use std::{fmt, fs};
 
 use anyhow::{Context as _, ensure};
-use bench_results::Table;
+use bench_results::{Table, median};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 /// The version of the records' format.
-const FORMAT: u32 = 2;
+const FORMAT: u32 = 3;
 
 /// When and where a record was measured.
 #[derive(Serialize, Deserialize)]
@@ -63,15 +63,27 @@ impl<T: DeserializeOwned> Rows<T> {
 pub(crate) type Record = Rows<Table>;
 
 impl Record {
-    /// Returns the runs of each group.
-    pub(crate) fn groups(&self) -> impl Iterator<Item = &[Table]> {
-        self.rows.chunk_by(|one, next| one.target == next.target && one.group == next.group)
+    /// Replaces the runs of each group with one table of their medians.
+    pub(crate) fn into_medians(self) -> Self {
+        let groups =
+            self.rows.chunk_by(|one, next| one.target == next.target && one.group == next.group);
+        Self { rows: groups.map(medians).collect(), origin: self.origin }
     }
 
-    /// Returns the runs of one group.
-    pub(crate) fn runs(&self, target: &str, group: &str) -> Option<&[Table]> {
-        self.groups().find(|runs| runs[0].target == target && runs[0].group == group)
+    pub(crate) fn table(&self, target: &str, group: &str) -> Option<&Table> {
+        self.rows.iter().find(|table| table.target == target && table.group == group)
     }
+}
+
+fn medians(runs: &[Table]) -> Table {
+    let mut table = runs[0].clone();
+    for (index, row) in table.rows.iter_mut().enumerate() {
+        for (contender, time) in &mut row.times {
+            let times: Vec<_> = runs.iter().map(|run| run.rows[index].times[contender]).collect();
+            *time = median(&times);
+        }
+    }
+    table
 }
 
 /// Returns the path of the record with this name.
