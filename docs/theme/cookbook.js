@@ -37,7 +37,9 @@ for (const table of document.querySelectorAll('main table')) {
     const headings = [...table.querySelectorAll('thead th')];
     for (const cell of table.querySelectorAll('td')) {
         const heading = headings[cell.cellIndex];
-        if (cell.cellIndex === 0 || !heading?.textContent || !cell.textContent) continue;
+        // A row's name needs no label, but a figure does.
+        const isName = cell.cellIndex === 0 && cell.style.textAlign !== 'right';
+        if (isName || !heading?.textContent || !cell.textContent) continue;
         const label = document.createElement('span');
         label.className = 'cb-label';
         label.innerHTML = heading.innerHTML;
