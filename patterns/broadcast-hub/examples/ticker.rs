@@ -5,6 +5,7 @@
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::error::Error;
+use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,6 +19,7 @@ use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
 use tokio::{net::TcpListener, signal::ctrl_c, time::interval};
 
+const USAGE: &str = "usage: ticker [serve]";
 const HISTORY_LENGTH: usize = 1_000;
 /// How many prices a connected client can fall behind before it has to reconnect.
 const HUB_CAPACITY: usize = 100;
@@ -82,11 +84,20 @@ async fn prices(State(ticker): State<Arc<Ticker>>, headers: HeaderMap) -> impl I
 }
 
 #[tokio::main]
-async fn main() -> Result<(), Box<dyn Error>> {
+async fn main() -> ExitCode {
+    let Err(error) = run().await else { return ExitCode::SUCCESS };
+    eprintln!("error: {error}");
+    ExitCode::FAILURE
+}
+
+async fn run() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<_> = std::env::args_os().skip(1).collect();
+    if arguments == ["--help"] || arguments == ["-h"] {
+        println!("{USAGE}");
+        return Ok(());
+    }
     if !arguments.is_empty() && arguments != ["serve"] {
-        eprintln!("usage: ticker [serve]");
-        std::process::exit(2);
+        return Err(format!("wrong arguments\n\n{USAGE}").into());
     }
 
     let ticker = Arc::new(Ticker::new());

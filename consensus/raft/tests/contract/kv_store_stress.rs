@@ -75,6 +75,21 @@ fn a_write_is_not_sent_to_a_frozen_node_and_so_can_be_retried() {
     assert_eq!(reply, Err(ProposeError::NotLeader { leader: None }));
 }
 
+#[test]
+fn a_folder_that_was_used_with_another_list_of_nodes_is_refused() {
+    let folder = tempfile::tempdir().unwrap();
+    let open = |ports: &[u16]| {
+        let addresses: Vec<_> = ports.iter().map(|&port| ([127, 0, 0, 1], port).into()).collect();
+        store::open(1, folder.path(), &addresses).map(drop)
+    };
+    open(&[1, 2, 3]).unwrap();
+    for ports in [&[1][..], &[1, 2, 3, 4], &[1, 2, 4], &[1, 3, 2]] {
+        let error = open(ports).unwrap_err().to_string();
+        assert!(error.contains("127.0.0.1:1 127.0.0.1:2 127.0.0.1:3"), "{error}");
+    }
+    open(&[1, 2, 3]).unwrap();
+}
+
 /// Says which nodes are killed together.
 #[derive(Clone, Copy)]
 enum Fault {
