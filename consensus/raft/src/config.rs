@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::figure2::{ELECTION_TIMEOUT, NodeId, Role};
 
 /// The settings of a node. All but `id` should be the same on every node of a cluster.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
     /// This node, which must be in `cluster`.
     pub id: NodeId,
@@ -23,6 +23,7 @@ pub struct Config {
 
 impl Config {
     /// Panics if the settings make no sense. The algorithm itself checks that `id` is listed.
+    #[track_caller]
     pub(super) fn validate(&self) {
         let distinct: BTreeSet<_> = self.cluster.iter().collect();
         assert!(distinct.len() == self.cluster.len(), "list each node of the cluster only once");

@@ -12,7 +12,7 @@ use two_phase_commit::{BoxError, Embedded, Operation, Outcome, Participant, Part
 use crate::account::Account;
 
 /// A test fails instead of waiting longer than this.
-pub(crate) const TIMEOUT: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 pub(crate) type Bank = Arc<Embedded<Account>>;
 
@@ -36,13 +36,6 @@ pub(crate) fn balances<const N: usize>(banks: [&Bank; N]) -> [i64; N] {
         assert_eq!(bank.read(|account| account.reserved), 0);
     }
     banks.map(|bank| bank.read(|account| account.balance))
-}
-
-/// Waits until recovery has left nothing in doubt, and returns the balances.
-#[track_caller]
-pub(crate) fn final_balances<const N: usize>(banks: [&Bank; N]) -> [i64; N] {
-    wait_until(|| banks.iter().all(|bank| bank.in_doubt().unwrap().is_empty()));
-    balances(banks)
 }
 
 #[track_caller]

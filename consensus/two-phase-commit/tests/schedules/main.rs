@@ -2,7 +2,7 @@
 //!
 //! The `extern crate` lines replace the real threads, locks and channels with the checker's, and
 //! the crate is compiled from its source files so that the replacement applies to it.
-//! Every variant must pass the same tests, so `guarantees.rs` is compiled once per variant.
+//! Every variant must pass the same tests, so their files are compiled once per variant.
 
 #![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
 #![allow(dead_code, unreachable_pub, reason = "the variants' public items are private here")]
@@ -31,6 +31,7 @@ use protocol::TxId;
 mod channel {
     use crate::{error, log, participant, protocol};
     mod guarantees;
+    mod programs;
     #[path = "../../src/channel.rs"]
     pub mod variant;
 }
@@ -39,6 +40,7 @@ mod channel {
 mod lock {
     use crate::{error, log, participant, protocol};
     mod guarantees;
+    mod programs;
     #[path = "../../src/lock.rs"]
     pub mod variant;
 }
@@ -56,6 +58,7 @@ mod participant;
 #[path = "../../src/protocol.rs"]
 mod protocol;
 
+mod world;
 #[path = "mistakes.rs"]
 mod wrong_on_purpose;
 
