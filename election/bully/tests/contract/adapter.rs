@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bully::{Config, Message, NodeId, State, Token};
+use bully::{Body, Config, Message, NodeId, State, Token};
 use election_tests::Election;
 
 /// Returns the settings for a network whose messages take at most `max_delay`.
@@ -55,6 +55,11 @@ impl Election for Bully {
 
     fn leader(&self) -> Option<Token> {
         self.0.leader()
+    }
+
+    fn announced_epoch(message: Message) -> Option<u64> {
+        let Body::Coordinator { epoch } = message.body else { return None };
+        Some(epoch)
     }
 
     fn token(epoch: u64, id: NodeId) -> Token {

@@ -6,68 +6,46 @@
 //!
 //! `main.rs` compiles this file once per variant and provides that variant as `super::variant`.
 
-use std::collections::BTreeMap;
 use std::future::ready;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bully::{Body, Config, Message, NodeId, Token};
+use election_tests::simulation::MAX_DELAY;
+use election_tests::variants::{self, Variant};
 use tokio::sync::{mpsc, watch};
-use tokio::time::{Instant, advance, interval, timeout};
+use tokio::time::{advance, timeout};
 
-use super::variant::Node;
+use super::{INBOX_CAPACITY, variant::Node};
 use crate::RECOVERY_DELAYS;
-use crate::adapter::config;
+use crate::adapter::{Bully, config};
 
-const MAX_DELAY: Duration = Duration::from_millis(10);
 /// No wait in these tests takes this long unless it would never end.
 const TIMEOUT: Duration = Duration::from_secs(10);
-const NODE_IDS: [NodeId; 5] = [2, 5, 1, 4, 3];
 /// A message that node 2 has to answer.
 const REQUEST: Message = Message { from: 1, to: 2, body: Body::Election };
 
-/// Nodes that are connected by function calls, and their saved epochs.
-#[derive(Default)]
-struct Cluster {
-    nodes: Arc<Mutex<BTreeMap<NodeId, Node>>>,
-    disks: Arc<Mutex<BTreeMap<NodeId, u64>>>,
-}
-
-impl Cluster {
-    fn start(&self, id: NodeId) {
-        let nodes = Arc::clone(&self.nodes);
-        let send = move |message: Message| {
-            if let Some(node) = nodes.lock().unwrap().get(&message.to) {
-                node.receive(message);
-            }
-        };
-
-        let disks = Arc::clone(&self.disks);
-        let saved = disks.lock().unwrap().get(&id).copied().unwrap_or(0);
-        let save = move |epoch| {
-            disks.lock().unwrap().insert(id, epoch);
-            ready(())
-        };
-
-        let node = Node::start(config(id, &NODE_IDS, MAX_DELAY), saved, save, send);
-        self.nodes.lock().unwrap().insert(id, node);
+impl Variant<Bully> for Node {
+    fn start<S: Future<Output = ()> + Send + 'static>(
+        id: NodeId,
+        cluster: &[NodeId],
+        saved: u64,
+        save: impl FnMut(u64) -> S + Send + 'static,
+        send: impl FnMut(Message) + Send + 'static,
+    ) -> Self {
+        Node::start(config(id, cluster, MAX_DELAY), saved, save, send)
     }
 
-    /// Waits until all nodes follow `leader` under the same token, and returns that token.
-    async fn agree_on(&self, leader: NodeId) -> Token {
-        let mut checks = interval(MAX_DELAY);
-        for _ in 0..=RECOVERY_DELAYS {
-            checks.tick().await;
-            let nodes = self.nodes.lock().unwrap();
-            let known_to = |node: &Node| *node.leader().borrow();
-            if let Some(token) = known_to(&nodes[&leader])
-                && token.id == leader
-                && nodes.values().all(|node| known_to(node) == Some(token))
-            {
-                return token;
-            }
-        }
-        panic!("node {leader} was not elected within the guaranteed time");
+    fn receive(&self, message: Message) {
+        self.receive(message);
+    }
+
+    fn token_rejected(&self, seen: Token) {
+        self.token_rejected(seen);
+    }
+
+    fn leader(&self) -> watch::Receiver<Option<Token>> {
+        self.leader()
     }
 }
 
@@ -93,23 +71,10 @@ async fn recv_or_panic<T>(receiver: &mut mpsc::Receiver<T>) -> Option<T> {
     timeout(TIMEOUT, receiver.recv()).await.expect("nothing was received")
 }
 
-#[tokio::test(start_paused = true)]
-async fn the_next_highest_node_takes_over_when_the_leader_stops() {
-    let cluster = Cluster::default();
-    for id in NODE_IDS {
-        cluster.start(id);
-    }
-    let mut previous = cluster.agree_on(5).await;
-
-    for _ in 0..100 {
-        cluster.nodes.lock().unwrap().remove(&5);
-        cluster.agree_on(4).await;
-
-        cluster.start(5);
-        let token = cluster.agree_on(5).await;
-        assert!(token > previous, "{token:?} came after {previous:?}");
-        previous = token;
-    }
+/// The rules that this checks after every event are in `tools/testing/election-tests`.
+#[test]
+fn nodes_follow_their_model_and_elect_the_highest_after_random_faults() {
+    variants::run::<Bully, Node>(INBOX_CAPACITY);
 }
 
 #[tokio::test(start_paused = true)]
@@ -134,45 +99,6 @@ async fn a_node_leads_only_once_its_epoch_is_saved() {
 
     finish_save.send_replace(42);
     assert_eq!(wait_for_leader(&node).await, Some(Token { epoch: 42, id: 2 }));
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_new_leader_is_reported_without_delay_and_only_once() {
-    let start = Instant::now();
-    let node = Node::start(config(1, &[1], MAX_DELAY), 0, |_| ready(()), |_| ());
-    wait_for_leader(&node).await.unwrap();
-    assert_eq!(start.elapsed(), Duration::ZERO);
-
-    let mut leader = node.leader();
-    leader.mark_unchanged();
-    timeout(TIMEOUT, leader.changed()).await.expect_err("a heartbeat was reported as a change");
-}
-
-/// The paused clock only advances when every task is idle, so a missed wakeup shows as a delay.
-#[tokio::test(start_paused = true)]
-async fn a_node_reacts_without_waiting_for_its_next_deadline() {
-    async fn time_until_next_send(sent: &mut mpsc::Receiver<Message>) -> Duration {
-        // The node has not run since the event, so discard what is queued: it was sent earlier.
-        for _ in 0..sent.len() {
-            sent.try_recv().unwrap();
-        }
-        let start = Instant::now();
-        recv_or_panic(sent).await;
-        start.elapsed()
-    }
-
-    let (network, mut sent) = mpsc::channel(1_000);
-    let send = move |message| {
-        let _ = network.try_send(message);
-    };
-    let node = Node::start(middle_node(), 0, |_| ready(()), send);
-    wait_for_leader(&node).await.unwrap();
-
-    node.receive(REQUEST);
-    assert_eq!(time_until_next_send(&mut sent).await, Duration::ZERO);
-
-    node.token_rejected(Token { epoch: 41, id: 1 });
-    assert_eq!(time_until_next_send(&mut sent).await, Duration::ZERO);
 }
 
 #[tokio::test(start_paused = true)]
@@ -201,32 +127,6 @@ async fn a_dropped_node_reports_no_leader_and_drops_its_callbacks() {
     drop(node);
     assert_eq!(recv_or_panic(&mut closed).await, None);
     assert_eq!(*leader.borrow(), None);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_subscriber_can_wait_until_a_dropped_node_has_stopped() {
-    let node = Node::start(highest_node(), 6, |_| ready(()), |_| ());
-    let mut leader = node.leader();
-    wait_for_leader(&node).await.unwrap();
-
-    drop(node);
-    let stopped = async { while leader.changed().await.is_ok() {} };
-    timeout(TIMEOUT, stopped).await.expect("the channel was not closed");
-    assert_eq!(*leader.borrow(), None);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_node_stops_leading_if_save_panics() {
-    // The callback owns the sender, so the channel closes when the node drops the callback.
-    let (held_by_send, mut closed) = mpsc::channel::<()>(1);
-    let save = |epoch| async move { assert!(epoch < 8, "the disk is full") };
-    let node = Node::start(highest_node(), 6, save, move |_| _ = &held_by_send);
-    let token = wait_for_leader(&node).await.unwrap();
-
-    // The node leads in epoch 7. A greater token makes it save epoch 8, which panics.
-    node.token_rejected(Token { id: 9, ..token });
-    assert_eq!(recv_or_panic(&mut closed).await, None);
-    assert_eq!(*node.leader().borrow(), None);
 }
 
 #[tokio::test(start_paused = true)]

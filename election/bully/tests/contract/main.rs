@@ -16,12 +16,16 @@ mod wrong_on_purpose;
 mod channel {
     use bully::channel as variant;
     mod guarantees;
+
+    const INBOX_CAPACITY: Option<usize> = Some(64);
 }
 
 #[path = "."]
 mod lock {
     use bully::lock as variant;
     mod guarantees;
+
+    const INBOX_CAPACITY: Option<usize> = None;
 }
 
 /// With the timeouts of `adapter::config`, there is a leader within this many message delays after

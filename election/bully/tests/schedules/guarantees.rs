@@ -11,8 +11,6 @@ use std::time::Duration;
 
 use bully::{Body, Config, Message, NodeId, Token};
 use interleave::{block_on, holds, until_others_wait};
-use tokio::sync::mpsc;
-use tokio::task::yield_now;
 
 use super::variant::Node;
 
@@ -41,30 +39,6 @@ fn a_subscriber_sees_a_new_leader_and_then_the_node_stopping() {
 }
 
 #[test]
-fn a_message_that_arrives_during_a_save_is_answered() {
-    let schedules = holds(2, || {
-        let (network, mut sent) = mpsc::channel(8);
-        let send = move |message: Message| {
-            let _ = network.try_send(message);
-        };
-        // As the highest node, it saves a new epoch at once. Yielding lets a message arrive then.
-        let save = |_epoch| yield_now();
-        let node = Node::start(config(2, &[1, 2]), 0, save, send);
-
-        node.receive(Message { from: 1, to: 2, body: Body::Election });
-
-        // Skip the heartbeats. If the answer never comes, the checker reports a deadlock.
-        loop {
-            let message = block_on(sent.recv()).unwrap();
-            if message.body == Body::Ok {
-                break;
-            }
-        }
-    });
-    assert!(schedules > 10);
-}
-
-#[test]
 fn an_idle_leader_notices_that_its_token_was_rejected() {
     let schedules = holds(2, || {
         let node = Node::start(config(1, &[1]), 0, |_| ready(()), |_| ());
@@ -75,4 +49,31 @@ fn an_idle_leader_notices_that_its_token_was_rejected() {
         block_on(node.leader().wait_for(|&token| token == expected)).unwrap();
     });
     assert!(schedules > 1);
+}
+
+/// The first event races with the start of the task. The second can arrive when the task has just
+/// reported a leader, and does not wait yet.
+#[test]
+fn an_event_that_arrives_while_the_task_is_busy_is_handled() {
+    let schedules = holds(2, || {
+        let node = Node::start(config(1, &[1, 2]), 0, |_| ready(()), |_| ());
+        for epoch in [8, 9] {
+            let token = Token { epoch, id: 2 };
+            let body = Body::Coordinator { epoch };
+            node.receive(Message { from: 2, to: 1, body });
+            block_on(node.leader().wait_for(|&known| known == Some(token))).unwrap();
+        }
+    });
+    assert!(schedules > 10);
+
+    // Reaching the end of the first save before the event takes one more preemption.
+    let schedules = holds(3, || {
+        let node = Node::start(config(1, &[1]), 0, |_| ready(()), |_| ());
+        for epoch in [4, 8] {
+            node.token_rejected(Token { epoch, id: 2 });
+            let expected = Some(Token { epoch: epoch + 1, id: 1 });
+            block_on(node.leader().wait_for(|&token| token == expected)).unwrap();
+        }
+    });
+    assert!(schedules > 10);
 }

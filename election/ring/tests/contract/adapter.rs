@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use election_tests::Election;
-use ring::{Config, Message, NodeId, State, Token};
+use ring::{Body, Config, Message, NodeId, State, Token};
 
 /// Returns the settings for a network whose messages take at most `max_delay`.
 pub(crate) fn config(id: NodeId, cluster: &[NodeId], max_delay: Duration) -> Config {
@@ -56,6 +56,11 @@ impl Election for Ring {
 
     fn leader(&self) -> Option<Token> {
         self.0.leader()
+    }
+
+    fn announced_epoch(message: Message) -> Option<u64> {
+        let Body::Claim(claim) = message.body else { return None };
+        (claim.elected && claim.token.id == message.from).then_some(claim.token.epoch)
     }
 
     fn token(epoch: u64, id: NodeId) -> Token {

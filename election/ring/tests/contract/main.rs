@@ -17,12 +17,16 @@ mod wrong_on_purpose;
 mod channel {
     use ring::channel as variant;
     mod guarantees;
+
+    const INBOX_CAPACITY: Option<usize> = Some(64);
 }
 
 #[path = "."]
 mod lock {
     use ring::lock as variant;
     mod guarantees;
+
+    const INBOX_CAPACITY: Option<usize> = None;
 }
 
 /// With the timeouts of `adapter::config`, five nodes have a leader within this many message delays

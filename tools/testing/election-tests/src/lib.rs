@@ -2,7 +2,7 @@
 //!
 //! A recipe's tests implement [`Election`] for a wrapper around its `State`, and pass that type to
 //! the [`scenarios`] and to the [`model_check`]. Tests that concern only one algorithm stay in its
-//! recipe, and can use the [`simulation`] directly.
+//! recipe, and can use the [`simulation`] directly. The real nodes are tested by [`variants`].
 
 use std::fmt::Debug;
 use std::hash::Hash;
@@ -13,6 +13,7 @@ use simnet::NodeId;
 pub mod model_check;
 pub mod scenarios;
 pub mod simulation;
+pub mod variants;
 
 /// The election state of one node, without a clock, disk or network.
 ///
@@ -54,6 +55,9 @@ pub trait Election: Clone + Debug + Eq + Hash + Send + Sync + 'static {
 
     /// Returns the token of the leader, if this node knows one.
     fn leader(&self) -> Option<Self::Token>;
+
+    /// Returns the epoch in which the sender of `message` says that it leads, if it says so.
+    fn announced_epoch(message: Self::Message) -> Option<u64>;
 
     /// Creates the token of node `id` in `epoch`.
     fn token(epoch: u64, id: NodeId) -> Self::Token;
