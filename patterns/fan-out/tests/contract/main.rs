@@ -6,9 +6,13 @@
 #![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
 #![expect(clippy::disallowed_methods, reason = "the tests sleep on a paused clock")]
 
+use std::panic::AssertUnwindSafe;
+
+use futures_util::FutureExt;
+
 #[path = "."]
 mod channel {
-    use fan_out::channel as variant;
+    pub(crate) use fan_out::channel as variant;
     mod cancellation;
     mod guarantees;
     mod in_worker_tasks;
@@ -17,7 +21,7 @@ mod channel {
 
 #[path = "."]
 mod lock {
-    use fan_out::lock as variant;
+    pub(crate) use fan_out::lock as variant;
     mod cancellation;
     mod guarantees;
     mod in_worker_tasks;
@@ -34,8 +38,22 @@ mod in_task {
 
 mod borrowing;
 mod in_callers_task;
+mod programs;
 #[path = "mistakes.rs"]
 mod wrong_on_purpose;
+
+#[tokio::test(start_paused = true)]
+async fn random_programs_keep_the_guarantees() {
+    use programs::Api::{Channel, ForEach, InOrder, InTask, Lock, TryFanOut, TryForEach};
+
+    let apis = [Channel, Lock, InTask, TryFanOut, InOrder, ForEach, TryForEach];
+    for seed in 0..5_000 {
+        let program = programs::Program::random(seed, &apis);
+        // The paused clock only advances once all worker tasks are waiting.
+        let run = programs::run(program.clone(), async || _ = sleep_seconds(1).await);
+        assert!(AssertUnwindSafe(run).catch_unwind().await.is_ok(), "{program:?}");
+    }
+}
 
 /// Work that takes `seconds` and returns that number.
 async fn sleep_seconds(seconds: u64) -> u64 {

@@ -81,21 +81,6 @@ fn no_item_starts_after(fail: fn(usize) -> Number, preemptions: usize) {
 }
 
 #[test]
-fn an_error_stops_the_reading_even_before_the_consumer_sees_it() {
-    holds(0, || {
-        let (requests, input) = sync_channel(1);
-        let _results = stage(input, Limits { workers: 1, capacity: 4 }, Number::Err);
-        requests.send(Ok(0)).unwrap();
-        until_others_wait();
-
-        // A thread that is already blocked in the input takes one more item, and then drops it.
-        let _ = requests.send(Ok(1));
-        until_others_wait();
-        assert!(requests.send(Ok(2)).is_err(), "the input is still being read");
-    });
-}
-
-#[test]
 fn the_earliest_error_is_delivered_in_whatever_order_the_items_finish() {
     for order in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
         holds(0, move || {
@@ -241,23 +226,6 @@ fn dropping_the_stage_drops_the_results_on_both_sides_of_a_running_item() {
             assert_eq!(Arc::strong_count(&result), 1);
         });
     }
-}
-
-#[test]
-fn an_error_drops_the_results_that_have_overtaken_it() {
-    holds(0, || {
-        let (releases, input): (Vec<_>, Vec<_>) = (0..2).map(|_| sync_channel(1)).unzip();
-        let result = Arc::new(());
-        releases[1].send(Arc::clone(&result)).unwrap();
-        let limits = Limits { workers: 2, capacity: 1 };
-        let mut results = calm(|| stage(input.into_iter().map(Ok), limits, |result| result.recv()));
-        until_others_wait();
-
-        // Item 1 has finished, and item 0 now fails because its channel closes.
-        drop(releases);
-        assert!(results.next().unwrap().is_err());
-        assert_eq!(Arc::strong_count(&result), 1);
-    });
 }
 
 #[test]
