@@ -22,6 +22,7 @@ impl Options {
         Self { id, segment_bytes: 16 << 20, max_record: 4 << 20 }
     }
 
+    #[track_caller]
     pub(crate) fn assert_valid(&self) {
         assert!(
             (MIN_SEGMENT_BYTES..=MAX_SEGMENT_BYTES).contains(&self.segment_bytes),

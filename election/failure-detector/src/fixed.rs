@@ -28,6 +28,7 @@ impl<Id: Ord + Clone> Detector<Id> {
     /// # Panics
     ///
     /// If `timeout` is zero.
+    #[track_caller]
     pub fn new(timeout: Duration) -> Self {
         assert!(!timeout.is_zero(), "use a timeout of several heartbeat intervals, not zero");
         Self { timeout, last_check: Duration::ZERO, nodes: BTreeMap::new() }

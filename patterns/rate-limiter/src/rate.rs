@@ -17,6 +17,7 @@ impl Rate {
     /// # Panics
     ///
     /// If `tokens` or `period` is zero.
+    #[track_caller]
     pub const fn new(tokens: u32, period: Duration) -> Self {
         assert!(tokens > 0, "the rate must be at least 1 token per period");
         assert!(!period.is_zero(), "the period must be longer than zero");
@@ -28,6 +29,7 @@ impl Rate {
     /// # Panics
     ///
     /// If `tokens` is zero.
+    #[track_caller]
     pub const fn per_second(tokens: u32) -> Self {
         Self::new(tokens, Duration::from_secs(1))
     }
@@ -37,6 +39,7 @@ impl Rate {
     /// # Panics
     ///
     /// If `tokens` is zero.
+    #[track_caller]
     pub const fn per_minute(tokens: u32) -> Self {
         Self::new(tokens, Duration::from_mins(1))
     }
@@ -46,11 +49,13 @@ impl Rate {
     /// # Panics
     ///
     /// If `burst` is zero.
+    #[track_caller]
     pub const fn with_burst(self, burst: u32) -> Self {
         assert!(burst > 0, "the burst must be at least 1 token");
         Self { burst, ..self }
     }
 
+    #[track_caller]
     pub(crate) fn assert_within_burst(self, count: u32) {
         assert!(
             count <= self.burst,

@@ -168,6 +168,19 @@ async fn dropping_the_last_clone_closes_the_hub() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_publisher_that_panics_with_the_last_clone_closes_the_hub() {
+    let hub = Hub::new(1);
+    let mut subscriber = hub.subscribe().await;
+    tokio::spawn(async move {
+        hub.publish(1).await;
+        panic!("this publisher panics on purpose");
+    });
+
+    assert_eq!(drain(&mut subscriber).await, [(0, 1)]);
+    assert_eq!(timeout(SECOND, subscriber.recv()).await, Ok(None));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_subscriber_with_a_backlog_lets_other_tasks_run() {
     let hub = Hub::new(1_000);
     let mut subscriber = hub.subscribe().await;

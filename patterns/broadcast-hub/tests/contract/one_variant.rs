@@ -8,11 +8,13 @@ use tokio::task::coop::unconstrained;
 use tokio_test::{assert_pending, task::spawn};
 
 #[tokio::test]
-async fn publish_waits_for_a_task_that_is_behind_in_the_channel_variant() {
+async fn every_command_waits_for_a_task_that_is_behind_in_the_channel_variant() {
     // The hub's task cannot run, because this test never yields.
     let hub = channel::Hub::new(1);
     let has_to_wait = |number| unconstrained(hub.publish(number)).now_or_never().is_none();
     assert!((0..1_000).any(has_to_wait));
+    assert!(unconstrained(hub.subscribe()).now_or_never().is_none());
+    assert!(unconstrained(hub.close()).now_or_never().is_none());
 }
 
 #[test]

@@ -9,12 +9,16 @@ use std::task::Poll::{self, Pending, Ready};
 
 use interleave::sequential::Model;
 
-use Call::{Cancel, Close, Len, Publish, Recv, Subscribe, SubscriberCount, TryRecv, Unsubscribe};
+use Call::{
+    Cancel, Close, Len, Panic, Publish, Recv, Subscribe, SubscriberCount, TryRecv, Unsubscribe,
+};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Call {
     Subscribe,
     Unsubscribe,
+    /// Unsubscribes by panicking.
+    Panic,
     Publish(u8),
     Close,
     Recv,
@@ -58,8 +62,10 @@ impl<const HAS_TASK: bool> Model for LossyHub<HAS_TASK> {
 
     fn calls_after(&self, earlier: &[Call]) -> Vec<Call> {
         let mut calls = vec![Publish(1), Publish(2), Publish(3), Publish(4), SubscriberCount];
-        match earlier.iter().rfind(|call| matches!(call, Subscribe | Unsubscribe)) {
-            Some(Subscribe) => calls.extend([Recv, Recv, Recv, TryRecv, TryRecv, Len, Unsubscribe]),
+        match earlier.iter().rfind(|call| matches!(call, Subscribe | Unsubscribe | Panic)) {
+            Some(Subscribe) => {
+                calls.extend([Recv, Recv, Recv, TryRecv, TryRecv, Len, Unsubscribe, Panic]);
+            }
             _ => calls.extend([Subscribe; 7]),
         }
         match earlier.last() {
@@ -78,7 +84,7 @@ impl<const HAS_TASK: bool> Model for LossyHub<HAS_TASK> {
     fn poll(&mut self, thread: usize, call: Call) -> Poll<Output> {
         match call {
             Subscribe => self.subscribers[thread] = Some(Subscriber::default()),
-            Unsubscribe => self.subscribers[thread] = None,
+            Unsubscribe | Panic => self.subscribers[thread] = None,
             Publish(message) if !self.is_closed => {
                 for subscriber in self.subscribers.iter_mut().flatten() {
                     subscriber.undelivered.push_back(message);

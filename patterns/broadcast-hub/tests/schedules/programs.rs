@@ -1,5 +1,7 @@
 //! Runs random programs on `super::variant`, and compares what happens with `super::Model`.
 
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+
 use interleave::sequential::{Caller, follows};
 
 use super::Model;
@@ -19,6 +21,7 @@ fn make_calls(hub: &Hub<u8>, caller: Caller<Model>) {
         match call {
             Call::Subscribe => subscriber = Some(hub.subscribe().await),
             Call::Unsubscribe => subscriber = None,
+            Call::Panic => panic_while_holding(subscriber.take()),
             Call::Publish(message) => hub.publish(message).await,
             Call::Close => hub.close().await,
             Call::Recv => {
@@ -35,4 +38,12 @@ fn make_calls(hub: &Hub<u8>, caller: Caller<Model>) {
         }
         Output::Done
     });
+}
+
+/// Panics with `resume_unwind`, which does not print a message.
+fn panic_while_holding<G>(guard: G) {
+    let _ = catch_unwind(AssertUnwindSafe(|| {
+        let _guard = guard;
+        resume_unwind(Box::new(()));
+    }));
 }

@@ -70,6 +70,7 @@ struct State {
 /// # Panics
 ///
 /// If `capacity` is 0.
+#[track_caller]
 pub fn byte_queue(capacity: usize) -> (Writer, Reader) {
     assert!(capacity > 0, "a byte queue needs a capacity of at least one byte");
 
@@ -96,6 +97,7 @@ impl Writer {
     /// # Panics
     ///
     /// If `len` exceeds the queue's capacity, because the wait would never end.
+    #[track_caller]
     pub fn grant(&mut self, len: usize) -> Result<Grant<'_>, Disconnected> {
         assert!(len <= self.capacity, "a frame of {len} bytes needs a queue with more capacity");
 
@@ -132,6 +134,7 @@ impl Grant<'_> {
     /// # Panics
     ///
     /// If `len` exceeds the length of the grant.
+    #[track_caller]
     pub fn commit(self, len: usize) -> Result<(), Disconnected> {
         assert!(len <= self.len, "cannot commit {len} bytes: ask for a larger grant");
         if len == 0 {

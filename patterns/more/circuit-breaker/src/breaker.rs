@@ -101,6 +101,7 @@ impl CircuitBreaker {
     ///
     /// If `failure_percent` is not from 1 to 100, or if `window`, `min_calls` or `call_timeout` is
     /// zero.
+    #[track_caller]
     pub fn new(policy: Policy) -> Self {
         assert!((1..=100).contains(&policy.failure_percent), "`failure_percent` must be 1 to 100");
         assert!(!policy.window.is_zero(), "`window` must be longer than zero");

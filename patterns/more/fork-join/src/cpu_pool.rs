@@ -24,7 +24,7 @@ pub struct CpuPool {
 }
 
 /// The size of a pool. The default is one thread and one job per core.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// The number of threads that share the work of all jobs.
     pub threads: usize,
@@ -49,6 +49,7 @@ impl CpuPool {
     /// # Panics
     ///
     /// If either limit is 0, or if `max_jobs` is more than [`Semaphore::MAX_PERMITS`].
+    #[track_caller]
     pub fn new(limits: Limits) -> Result<Self, ThreadPoolBuildError> {
         let Limits { threads, max_jobs } = limits;
         assert!(threads > 0, "a pool needs at least one thread");

@@ -76,6 +76,7 @@ impl<T> JobQueue<T> {
     /// # Panics
     ///
     /// If `capacity` or `max_attempts` is 0, or `capacity` exceeds `usize::MAX >> 3`.
+    #[track_caller]
     pub fn new(policy: Policy) -> Self {
         assert!(policy.capacity > 0, "a job queue needs a capacity of at least 1");
         assert!(policy.max_attempts > 0, "a job needs at least one attempt");

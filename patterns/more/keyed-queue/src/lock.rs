@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The maximum numbers of unfinished jobs, including those that are running.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// At this number of jobs, [`KeyedQueue::push`] waits.
     pub total: usize,
@@ -74,6 +74,7 @@ impl<K: Eq + Hash + Clone, T> KeyedQueue<K, T> {
     /// # Panics
     ///
     /// If `per_key` is 0 or more than `total`, or if `total` is more than `usize::MAX / 8`.
+    #[track_caller]
     pub fn new(limits: Limits) -> Self {
         assert!(limits.per_key > 0, "`per_key` must be at least 1");
         assert!(limits.per_key <= limits.total, "`per_key` must not be more than `total`");

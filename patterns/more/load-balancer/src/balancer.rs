@@ -102,6 +102,7 @@ impl<S: Clone + Send + Sync + 'static> LoadBalancer<S> {
     /// # Panics
     ///
     /// If `interval` is zero, or if called outside a tokio runtime.
+    #[track_caller]
     pub fn new<F: Future<Output = bool> + Send + 'static>(
         servers: impl IntoIterator<Item = S>,
         interval: Duration,

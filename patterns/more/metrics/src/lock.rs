@@ -47,6 +47,7 @@ impl Metrics {
     ///
     /// If a metric or label name does not match `[a-zA-Z_][a-zA-Z0-9_]*`, if a label is given
     /// twice, or if a label is called `le`, which Prometheus reserves for histogram buckets.
+    #[track_caller]
     pub fn counter(&self, name: &'static str, labels: &[(&str, &str)]) -> Counter {
         let key = Key::new(name, labels);
 
@@ -61,6 +62,7 @@ impl Metrics {
     /// # Panics
     ///
     /// In the same cases as [`counter`](Self::counter).
+    #[track_caller]
     pub fn gauge(&self, name: &'static str, labels: &[(&str, &str)]) -> Gauge {
         let key = Key::new(name, labels);
 
@@ -78,6 +80,7 @@ impl Metrics {
     ///
     /// In the same cases as [`counter`](Self::counter), and if `bounds` is not strictly increasing
     /// or contains NaN.
+    #[track_caller]
     pub fn histogram(
         &self,
         name: &'static str,

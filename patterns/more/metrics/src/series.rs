@@ -22,6 +22,7 @@ pub(super) struct Key {
 
 impl Key {
     /// Builds a key. This panics on invalid input, so it must not be called with a lock held.
+    #[track_caller]
     pub(super) fn new(name: &'static str, labels: &[(&str, &str)]) -> Self {
         assert!(is_valid_name(name), "invalid metric name `{name}`: {NAME_RULE}");
 
@@ -50,6 +51,7 @@ fn is_valid_name(name: &str) -> bool {
 }
 
 /// Checks the bounds of a histogram. Like [`Key::new`], it must not be called with a lock held.
+#[track_caller]
 pub(super) fn assert_valid_bounds(bounds: &[f64]) {
     assert!(!bounds.iter().any(|bound| bound.is_nan()), "histogram bounds must not be NaN");
     assert!(bounds.is_sorted_by(|a, b| a < b), "histogram bounds must be strictly increasing");

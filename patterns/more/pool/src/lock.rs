@@ -50,6 +50,7 @@ impl<T, E> Pool<T, E> {
     ///
     /// If `max_size` is 0, because every caller would wait forever, or more than `usize::MAX / 8`,
     /// the most permits that a tokio semaphore can have.
+    #[track_caller]
     pub fn new<Created, Checked>(
         max_size: usize,
         create: impl Fn() -> Created + Send + Sync + 'static,

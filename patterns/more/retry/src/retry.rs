@@ -79,6 +79,7 @@ impl Retry {
     /// # Panics
     ///
     /// If `initial_backoff` is longer than `max_backoff`, or if `budget_percent` is above 100.
+    #[track_caller]
     pub fn new(policy: Policy) -> Self {
         assert!(policy.budget_percent <= 100, "`budget_percent` must be at most 100");
         assert!(

@@ -75,6 +75,7 @@ impl Supervisor {
     ///
     /// If `policy.backoff` is zero or longer than `policy.window`, or if called outside a tokio
     /// runtime.
+    #[track_caller]
     pub fn spawn<Run>(
         &self,
         name: impl Into<String>,
