@@ -40,7 +40,9 @@ async fn read_folder(folder: &Path) -> Result<(), Box<dyn Error>> {
     let mut readers = JoinSet::new();
     for path in paths {
         let name = path.display().to_string();
-        let metadata = fs::metadata(&path).map_err(|error| format!("{name}: {error}"))?;
+        // A dangling link has only its own metadata, which says that it is not a file.
+        let metadata = fs::metadata(&path).or_else(|_| fs::symlink_metadata(&path));
+        let metadata = metadata.map_err(|error| format!("{name}: {error}"))?;
         if !metadata.is_file() {
             log(&format!("{name}: is skipped, because it is not a file"))?;
             continue;
