@@ -177,6 +177,7 @@ impl Shared {
         world.run.is_stopped = true;
         drop(world);
         sleep(MS); // Messages that are already queued may still be sent.
+        drop(self.lock()); // This reports an assertion that has failed on one of the node's threads.
     }
 
     /// Lets a callback take one of these times, and perhaps panic.
@@ -248,11 +249,14 @@ impl Shared {
             return;
         }
 
-        let World { term, log, run, .. } = &*world;
+        let World { size, term, log, run, .. } = &*world;
         assert_eq!(run.unanswered_requests, 0, "a message has not been handled");
         assert_eq!(leader, run.leaders.get(term).copied());
         if leader == Some(1) {
-            for (time, index) in run.replicated.values() {
+            // In the lock variant, the nodes 4 and 5 never get their messages.
+            for peer in (2..=*size).filter(|&peer| peer < 4 || !HAS_MANY_THREADS) {
+                let (time, index) =
+                    run.replicated.get(&peer).expect("a peer has been sent nothing");
                 assert_eq!(*index, log.len(), "entries have not been sent");
                 assert!(time.elapsed() <= 30 * MS, "a heartbeat is overdue");
             }

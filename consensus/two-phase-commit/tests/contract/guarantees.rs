@@ -11,7 +11,7 @@ use two_phase_commit::protocol::Record;
 use two_phase_commit::{CommitError, Operation, Participant, PrepareError};
 
 use super::Coordinator;
-use crate::support::{Bank, balances, new_bank, transfer};
+use crate::support::{Bank, balances, new_bank};
 
 fn open(banks: &[&Bank]) -> Coordinator {
     let participants = banks.iter().map(|bank| Arc::clone(bank) as _).collect();
@@ -20,17 +20,6 @@ fn open(banks: &[&Bank]) -> Coordinator {
 
 fn aborted(participant: u64, reason: PrepareError) -> Result<(), CommitError> {
     Err(CommitError::Aborted { participant, reason })
-}
-
-#[test]
-fn a_no_vote_has_aborted_the_transaction_everywhere_when_commit_returns() {
-    let [one, two] = [1, 2].map(new_bank);
-    let coordinator = open(&[&one, &two]);
-
-    let result = coordinator.commit(transfer(&two, &one, 101));
-
-    assert_eq!(result, aborted(2, PrepareError::VotedNo("insufficient funds".into())));
-    assert_eq!(balances([&one, &two]), [100, 100]);
 }
 
 #[test]

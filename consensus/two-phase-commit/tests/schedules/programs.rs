@@ -2,7 +2,7 @@
 //!
 //! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use interleave::{calm, holds, note};
 
 use super::variant::Coordinator;
-use crate::error::CommitError;
+use crate::error::{CommitError, PrepareError};
 use crate::participant::Operation;
 use crate::protocol::{Record, TxId};
 use crate::world::{Faults, MS, Shared, Store};
@@ -32,11 +32,12 @@ fn commit(coordinator: &Coordinator, world: &Shared, stores: &[Arc<Store>]) -> O
     fastrand::shuffle(&mut stores);
     let ids = &stores.iter().map(|store| store.id).collect::<Vec<_>>();
     let asked = &Cell::new(None);
+    let refusal = &RefCell::new(PrepareError::Failed("it panicked".into()));
     let was_stopped = world.lock().is_failure_reported;
     let result = coordinator.commit(stores.iter().map(|store| {
         Operation::new(&***store, move |tx| {
             asked.set(Some((tx, store.id)));
-            store.prepare(tx, ids)
+            store.prepare(tx, ids).inspect_err(|reason| *refusal.borrow_mut() = reason.clone())
         })
     }));
 
@@ -50,7 +51,8 @@ fn commit(coordinator: &Coordinator, world: &Shared, stores: &[Arc<Store>]) -> O
     let (tx, last_asked) = asked.get().unwrap();
     let known = &world.transactions[&tx];
     assert!(known.told.is_superset(&known.voted_yes), "a participant has not been told");
-    if let Err(CommitError::Aborted { participant, .. }) = result {
+    if let Err(CommitError::Aborted { participant, reason }) = result {
+        assert_eq!(reason, *refusal.borrow());
         assert!(participant == last_asked && !known.voted_yes.contains(&participant));
         assert_eq!(world.commit_record(tx), None);
     } else {

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use interleave::{block_on, holds, until_others_wait};
 use ring::{Body, Claim, Config, Message, NodeId, Token};
+use tokio::task::yield_now;
 
 use super::variant::Node;
 
@@ -67,9 +68,9 @@ fn an_event_that_arrives_while_the_task_is_busy_is_handled() {
     });
     assert!(schedules > 10);
 
-    // Reaching the end of the first save before the event takes one more preemption.
+    // An event can also arrive during a save, or at its end, which takes one more preemption.
     let schedules = holds(3, || {
-        let node = Node::start(config(1, &[1]), 0, |_| ready(()), |_| ());
+        let node = Node::start(config(1, &[1]), 0, |_| yield_now(), |_| ());
         for epoch in [4, 8] {
             node.token_rejected(Token { epoch, id: 2 });
             let expected = Some(Token { epoch: epoch + 1, id: 1 });

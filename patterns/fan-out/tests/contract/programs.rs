@@ -88,6 +88,7 @@ impl Program {
         steps.extend((0..ITEMS).map(Step::Open).chain([Step::Signal]));
         rng.shuffle(&mut steps);
         steps.push(Step::Settle);
+        // This drops the fan-out early in about a third of the programs.
         steps.truncate(rng.usize(0..60));
 
         let limit = rng.choice([1, 2, 2, 3, 4, usize::MAX]).unwrap();
