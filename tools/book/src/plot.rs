@@ -18,7 +18,7 @@ pub(crate) fn curves(table: &Table) -> Option<String> {
     let values: Vec<_> = rows.iter().filter_map(|row| row.value).collect();
     let [lowest, .., highest] = values[..] else { return None };
     let contenders = table.contenders();
-    let rates_of = |name: &str| Vec::from_iter(rows.iter().map(|row| 1e9 / row.times[name]));
+    let rates_of = |name: &str| rows.iter().map(|row| 1e9 / row.times[name]).collect::<Vec<_>>();
 
     let top = 58.0 + ROW_HEIGHT * contenders.len().div_ceil(LEGEND_COLUMNS) as f64;
     let bottom = top + CURVES_HEIGHT;
