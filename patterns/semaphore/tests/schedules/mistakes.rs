@@ -12,7 +12,7 @@ use interleave::{fails, note};
 use tokio::sync::oneshot;
 
 // Both variants deadlock in the same way. This one gives the shorter trace.
-use crate::channel::variant::Semaphore;
+use crate::lock::variant::Semaphore;
 
 /// Two callers each need both permits of a semaphore, and acquire them one at a time.
 ///
