@@ -14,7 +14,8 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail, ensure};
 use axum::body::Bytes;
-use pipeline::{Limits, stage};
+// Reading an item leases a job, and this variant reads one only when a thread is free for it.
+use pipeline::lock::{Limits, stage};
 use reqwest::{Client, RequestBuilder, Response, StatusCode, Url};
 use shutdown::Shutdown;
 use tokio::runtime::Handle;
