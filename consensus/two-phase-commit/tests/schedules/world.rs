@@ -23,6 +23,8 @@ pub(crate) struct World {
     pub(crate) faults: Faults,
     pub(crate) records: Vec<Record>,
     synced: usize,
+    /// Only a new epoch and a commit are worth a sync each.
+    allowed_syncs: usize,
     pub(crate) has_log_failed: bool,
     /// Whether a caller has been told of that failure.
     pub(crate) is_failure_reported: bool,
@@ -123,13 +125,15 @@ impl Log for Shared {
         if let Record::Ended(tx) = record {
             assert!(world.transactions[tx].in_doubt.is_empty(), "it is ended while in doubt");
         }
+        world.allowed_syncs += usize::from(!matches!(record, Record::Ended(_)));
         // A write that fails may be stored nevertheless.
         world.records.push(record.clone());
         world.use_disk()
     }
 
     fn sync(&self) -> Result<(), BoxError> {
-        let world = self.lock();
+        let mut world = self.lock();
+        world.allowed_syncs = world.allowed_syncs.checked_sub(1).expect("the sync is needless");
         let length = world.records.len();
         let time = world.faults.sync_time;
         drop(world);
