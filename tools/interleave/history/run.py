@@ -169,6 +169,8 @@ def main():
             buggy = explore(bug, "buggy", test)
             fixed = explore(bug, "fixed", test)
             print(f"{name}\n    buggy: {buggy}\n    fixed: {fixed}", flush=True)
+            if "no verdict" in (buggy, fixed):
+                problems.append(f"{name} did not run")
             if test is bug["test"][0] and "missed" not in bug and not buggy.startswith("FAILED"):
                 problems.append(f"{name} is no longer found")
             is_too_long = re.match("unclear: .* run reached its end", fixed)
