@@ -14,9 +14,9 @@ use mdbook_renderer::book::{Book, BookItem, Chapter};
 use mdbook_renderer::config::Config;
 use mdbook_renderer::{RenderContext, Renderer as _};
 
-use crate::contents::{self, FRONT_PAGE, SUBPAGES};
+use crate::contents::{self, BUG_LIST, BUG_REPORTS, FRONT_PAGE, SUBPAGES};
 use crate::html::{self, Site};
-use crate::repository::{files, path_to_root, with_slashes};
+use crate::repository::{files, markdown_files, path_to_root, with_slashes};
 use crate::source::{self, Page};
 use crate::{front, item_links, lab, links, mistake, search, trace, why};
 
@@ -48,6 +48,7 @@ pub(crate) fn render(root: &Path) -> anyhow::Result<Site> {
         chapter.content = below_link(&link_to_page(root, parent)?, path, &chapter.content);
         unlisted.push(chapter);
     }
+    unlisted.extend(bug_reports(root, &mut linked)?);
     unlisted.extend(linked.pages.into_values());
 
     let urls: Vec<_> = listed.iter().map(|page| page.url.clone()).collect();
@@ -62,6 +63,19 @@ pub(crate) fn render(root: &Path) -> anyhow::Result<Site> {
     links::rewrite_and_check(&mut site)?;
     links::add_folder_pages(&mut site);
     Ok(site)
+}
+
+/// Reads the bug reports. They are not searched, because their list already names each bug.
+fn bug_reports(root: &Path, linked: &mut LinkedFiles) -> anyhow::Result<Vec<Chapter>> {
+    let parent = link_to_page(root, BUG_LIST)?;
+    let mut reports = Vec::new();
+    for file in markdown_files(&root.join(BUG_REPORTS))? {
+        let path = with_slashes(file.strip_prefix(root)?);
+        let mut report = chapter(root, Path::new(&path), linked)?;
+        report.content = below_link(&parent, &path, &report.content);
+        reports.push(report);
+    }
+    Ok(reports)
 }
 
 /// A page that is listed in `llms.txt` and in the search index.

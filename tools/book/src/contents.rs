@@ -9,6 +9,10 @@ use crate::repository::GROUPS;
 
 pub(crate) const FRONT_PAGE: &str = "README.md";
 
+/// The page that links to the bug reports, and their folder.
+pub(crate) const BUG_LIST: &str = "docs/found.md";
+pub(crate) const BUG_REPORTS: &str = "docs/found";
+
 const ANSWERS: &[&str] = &["docs/choose.md", "docs/using.md", "docs/symptoms.md", "docs/faq.md"];
 const LEARN: &[&str] = &[
     "docs/from-go.md",
@@ -38,8 +42,7 @@ pub(crate) const SUBPAGES: &[(&str, &str)] = &[
     ("docs/orderings.md", "docs/atomics.md"),
     ("examples/crawler/README.md", "docs/crawler.md"),
     ("docs/beyond-figure-2.md", "consensus/raft/README.md"),
-    ("docs/found.md", "tools/interleave/README.md"),
-    ("tools/interleave/library.md", "tools/interleave/README.md"),
+    (BUG_LIST, "tools/interleave/README.md"),
     ("docs/postgresql.md", "docs/backends.md"),
     ("patterns/README.md", FRONT_PAGE),
     ("patterns/more/README.md", "patterns/README.md"),
