@@ -2,13 +2,13 @@
 //!
 //! The threads of a scenario are coroutines of the `shuttle` crate, and take turns on one OS thread.
 //! Before each operation on a lock, channel or atomic, shuttle asks our [`Scheduler`] which of them
-//! runs next. Runs normally share a process. With [`Isolate`], each one gets a forked child.
+//! runs next.
 
 use std::cell::RefCell;
 use std::panic::{self, AssertUnwindSafe};
 use std::rc::Rc;
-use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::sync::Arc;
+use std::time::Instant;
 use std::{mem, thread};
 
 use shuttle::scheduler::{Task, TaskId};
@@ -17,9 +17,9 @@ use shuttle::{FailurePersistence, MaxSteps};
 use crate::models::{self, panics};
 use crate::plan::Plan;
 use crate::record::Mode;
-use crate::run::{Ending, Length, Request, Rules, Run};
+use crate::run::{Ending, Request, Rules, Run};
 use crate::scheduler::Scheduler;
-use crate::{stopwatch, tasks};
+use crate::tasks;
 
 /// Under adversarial rules, a run with more steps than this is reported as endless.
 pub(crate) const MAX_STEPS: usize = 20_000;
@@ -27,32 +27,9 @@ pub(crate) const MAX_STEPS: usize = 20_000;
 /// The code to explore. It is called once per schedule, and fails by panicking or deadlocking.
 pub type Scenario = Arc<dyn Fn() + Send + Sync>;
 
-/// A function that calls its argument in a forked process. It returns the bytes that the argument
-/// returned there, or says why the process died.
-pub type Isolate = fn(&mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, String>;
-
-/// What is called when a run ends although some threads have not, before shuttle cleans it up. The
-/// argument says whether the run was stopped for its length.
-pub(crate) static AT_EARLY_END: OnceLock<fn(bool)> = OnceLock::new();
-
 thread_local! {
     /// The scheduler of the run in progress.
     static SCHEDULER: RefCell<Option<Scheduler>> = const { RefCell::new(None) };
-}
-
-/// Ends the run in progress because its process is about to end, and returns what it did until then.
-#[cfg(all(feature = "command", target_os = "linux"))]
-pub(crate) fn abandon_run(ending: Ending) -> Option<Run> {
-    let scheduler =
-        SCHEDULER.try_with(|scheduler| scheduler.try_borrow_mut().ok()?.take()).ok()??;
-    Some(scheduler.finish(ending))
-}
-
-/// Returns the number of steps of the run in progress, unless the scheduler is making one.
-#[cfg(all(feature = "command", target_os = "linux"))]
-pub(crate) fn steps() -> Option<usize> {
-    // A signal handler calls this, possibly after the thread has dropped its thread-locals.
-    SCHEDULER.try_with(|scheduler| Some(scheduler.try_borrow().ok()?.as_ref()?.steps())).ok()?
 }
 
 /// A source of schedules.
@@ -68,8 +45,7 @@ pub(crate) trait Strategy: Default + Send + 'static {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limit {
     pub(crate) runs: usize,
-    /// A reading of the [`stopwatch`].
-    pub(crate) deadline: Option<Duration>,
+    pub(crate) deadline: Option<Instant>,
 }
 
 impl Limit {
@@ -78,42 +54,17 @@ impl Limit {
     }
 
     pub(crate) fn is_reached(self, runs: usize) -> bool {
-        runs >= self.runs || self.deadline.is_some_and(|deadline| deadline <= stopwatch::now())
+        runs >= self.runs || self.deadline.is_some_and(|deadline| deadline <= Instant::now())
     }
 }
 
 /// A scenario, with the settings under which it is run.
-#[derive(Clone)]
 pub(crate) struct Executor {
     pub(crate) scenario: Scenario,
     pub(crate) rules: Rules,
-    pub(crate) isolate: Option<Isolate>,
 }
 
 impl Executor {
-    /// Runs the strategy's schedules, and returns the first run that does not pass.
-    pub(crate) fn run<S: Strategy>(&self, strategy: &mut S, limit: Limit) -> Option<Run> {
-        panics::install_hook();
-        let Some(isolate) = self.isolate else { return self.run_in_process(strategy, limit) };
-
-        for runs in 1.. {
-            let run = self.run_isolated(isolate, &strategy.next()?);
-            if run.ending != Ending::Passed {
-                return Some(run);
-            }
-            strategy.passed(run);
-            if limit.is_reached(runs) {
-                break;
-            }
-        }
-        None
-    }
-
-    /// Returns an executor whose runs have another length.
-    pub(crate) fn with_length(&self, length: Length) -> Self {
-        Self { rules: Rules { length, ..self.rules }, ..self.clone() }
-    }
-
     /// Runs one schedule that is given by all of its switches, as the plan of a [`Run`] is.
     pub(crate) fn run_plan(&self, plan: Plan, mode: Mode) -> Run {
         self.run_request(Request { plan, is_complete: true, mode, ..Request::default() })
@@ -121,32 +72,15 @@ impl Executor {
 
     pub(crate) fn run_request(&self, request: Request) -> Run {
         let mut single = Single { request: Some(request), run: None };
-        let failed = self.run(&mut single, Limit::runs(1));
+        let failed = self.run_strategy(&mut single, Limit::runs(1));
         failed.or(single.run).expect("the request was run")
     }
 
-    /// Runs one schedule in a child process. If the child dies, the run has failed.
-    fn run_isolated(&self, isolate: Isolate, request: &Request) -> Run {
-        let in_child = Self { isolate: None, ..self.clone() };
-        let result = isolate(&mut || {
-            let run = in_child.run_request(request.clone());
-            borsh::to_vec(&run).expect("writing to a vector does not fail")
-        });
-        match result {
-            Ok(bytes) => borsh::from_slice(&bytes).expect("`isolate` returns the child's bytes"),
-            Err(reason) => {
-                // What the run really did is lost with the process, so the count is an estimate.
-                let plan = request.plan.clone();
-                let preemptions = plan.random.map_or(plan.switches.len(), |seed| seed.demotions);
-                Run { ending: Ending::Crashed(reason), plan, preemptions, ..Run::default() }
-            }
-        }
-    }
-
-    /// Runs the strategy's schedules as one batch, until one fails or the limit is reached.
+    /// Runs the strategy's schedules up to the limit, and returns the first run that does not pass.
     ///
     /// The `source` module looks for this function's name to tell where a scenario's stack ends.
-    fn run_in_process<S: Strategy>(&self, strategy: &mut S, limit: Limit) -> Option<Run> {
+    pub(crate) fn run_strategy<S: Strategy>(&self, strategy: &mut S, limit: Limit) -> Option<Run> {
+        panics::install_hook();
         let config = self.shuttle_config();
         let scenario = Arc::clone(&self.scenario);
         let rules = self.rules;
@@ -259,13 +193,7 @@ impl<S: Strategy> shuttle::scheduler::Scheduler for SharedBatch<S> {
         current: Option<TaskId>,
         is_yielding: bool,
     ) -> Option<TaskId> {
-        let next = with_scheduler(|scheduler| scheduler.next_task(tasks, current, is_yielding));
-        if next.is_none()
-            && let Some(at_early_end) = AT_EARLY_END.get()
-        {
-            at_early_end(with_scheduler(|scheduler| scheduler.has_reached_limit()));
-        }
-        next
+        with_scheduler(|scheduler| scheduler.next_task(tasks, current, is_yielding))
     }
 
     fn next_u64(&mut self) -> u64 {

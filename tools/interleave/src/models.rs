@@ -26,7 +26,7 @@ pub mod sync;
 pub mod thread;
 pub mod time;
 pub(crate) mod turns;
-pub(crate) mod waiters;
+mod waiters;
 
 pub use iter::{Iter, Receives};
 

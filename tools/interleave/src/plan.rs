@@ -8,8 +8,6 @@ use std::error::Error;
 use std::fmt;
 use std::str::FromStr;
 
-use crate::encode::encode;
-
 /// A schedule, given either by its deviations from the default or by a random seed.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Plan {
@@ -49,11 +47,6 @@ pub(crate) struct Seed {
     /// The expected number of choices in the run, over which the demotions are spread.
     pub(crate) choices: usize,
 }
-
-encode!(Plan { switches, random, extra_points });
-encode!(ExtraPoints { before_unlock, before_end });
-encode!(Switch { from, nth, to });
-encode!(Seed { value, demotions, choices });
 
 /// Writes the schedule's ID, such as `0.3.1-1.2.0`.
 ///

@@ -3,7 +3,7 @@
 //! Every thread gets a random priority, and the ready thread with the highest priority runs. At a
 //! few random points the running thread drops to the lowest priority. A bug usually needs one thread
 //! to be delayed for a long time at one place, which this produces far more often than tossing a
-//! coin at every step. Tests that were written for real threads also need other [styles](Style).
+//! coin at every step. [`explore`](crate::search::explore) also uses other [styles](Style).
 
 use std::cmp::Reverse;
 
@@ -24,7 +24,7 @@ const UNFAIR_CHOICES: usize = 20_000;
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Style {
     Plain,
-    /// Threads are demoted all the time, so every iteration of a stress test is a new attempt.
+    /// Threads are demoted all the time, so every iteration of a loop is a new attempt.
     Restless,
     /// A thread can be delayed for much longer than a time slice, and a timeout can expire early.
     Unfair,

@@ -8,7 +8,6 @@ use std::cell::{Cell, RefCell};
 use std::fmt::Display;
 use std::thread::panicking;
 
-use crate::encode::encode;
 use crate::tasks;
 
 /// This number of steps is always recorded. A backtrace takes as long as a hundred steps do.
@@ -45,39 +44,12 @@ pub(crate) enum Action {
     /// The thread has released the lock at this address.
     Unlocks(usize),
     Preemption(Preemption),
-    /// The thread spawns the tokio task with this ID.
-    Spawns(u64),
-    /// What the thread does from now on belongs to this tokio task, or to none.
-    Polls(Option<u64>),
-    /// The tokio task with this ID has finished or was aborted.
-    Ends(u64),
-    /// Something happens to the future of tokio's that waits at this address.
-    Future {
-        address: usize,
-        event: FutureEvent,
-    },
-    /// The task that is being polled is made to yield at an await.
-    Yields,
-    /// `select!` chooses the branch that it polls first. Any but the default counts as a preemption.
-    Selects {
-        text: String,
-        is_default: bool,
-    },
-    /// A socket or a `Condvar` does the unusual thing in this text, which counts as a preemption.
+    /// A `Condvar` does the unusual thing in this text, which counts as a preemption.
     Deviation(String),
     /// A line from [`note!`](crate::note!).
     Note(String),
     /// The thread panics. The panic may still be caught.
     Panics(String),
-}
-
-/// What happens to a future. The functions in `runner::futures` explain the variants.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum FutureEvent {
-    Polled { size: usize, is_timer: bool },
-    PolledAgain,
-    Woken { has_turn: bool },
-    Dropped,
 }
 
 /// The state of a thread at a switch point.
@@ -103,49 +75,6 @@ pub(crate) enum Preemption {
     /// A thread that has yielded runs again before all others have had a turn.
     OutOfTurn,
 }
-
-encode!(Entry { thread, stack, action });
-encode!(enum Action {
-    Stops { next: next_thread, state: new_state },
-    Waits,
-    WaitsForLock { 0: lock },
-    Locks { 0: lock },
-    Unlocks { 0: lock },
-    Preemption { 0: kind },
-    Spawns { 0: task },
-    Polls { 0: task },
-    Ends { 0: task },
-    Future { address: address, event: event },
-    Yields,
-    Selects { text: description, is_default: is_default_branch },
-    Deviation { 0: text },
-    Note { 0: text },
-    Panics { 0: message }
-});
-encode!(
-    enum FutureEvent {
-        Polled { size: size, is_timer: is_timer },
-        PolledAgain,
-        Woken { has_turn: has_turn },
-        Dropped,
-    }
-);
-encode!(
-    enum State {
-        Runnable,
-        Blocked,
-        WaitsWithTimeout,
-    }
-);
-encode!(
-    enum Preemption {
-        Preempted,
-        PreemptedAfterAtomic,
-        TimeoutExpires,
-        SpuriousWakeup,
-        OutOfTurn,
-    }
-);
 
 /// Whether an OS thread is running a scenario, and whether it records that run.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]

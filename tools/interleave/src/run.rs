@@ -3,28 +3,20 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::encode::encode;
 use crate::plan::{ExtraPoints, Plan, Switch};
 use crate::record::{Entry, Mode, Stack};
 
-/// The settings that the runs of a search share. [`Config`](crate::search::Config) explains them.
+/// The settings that the runs of a search share.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Rules {
+    /// Whether these are the rules of [`holds`](crate::holds), and not the more lenient ones of
+    /// [`explore`](crate::search::explore), which lists the differences.
     pub(crate) is_adversarial: bool,
-    pub(crate) max_delay: Duration,
+    /// How long one run may take in real time.
     pub(crate) timeout: Option<Duration>,
-    pub(crate) length: Length,
-}
-
-/// How many steps a run may take. They count from the first that has several candidates.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(crate) enum Length {
-    #[default]
-    Unlimited,
-    /// The run is cut off after this number of steps, and counts as passed.
-    Beginning(usize),
-    /// The run fails as a livelock if it has not ended after this number of steps.
-    MustEndWithin(usize),
+    /// A run fails as a livelock if it has not ended after this number of steps. They count from
+    /// the first that has several candidates.
+    pub(crate) max_steps: Option<usize>,
 }
 
 /// A run that a search asks for.
@@ -63,8 +55,8 @@ pub(crate) struct Branch {
 #[derive(Debug, Default)]
 pub(crate) struct Run {
     pub(crate) ending: Ending,
-    /// The length that the run was allowed, if it was stopped for taking too many steps or too long.
-    pub(crate) reached: Option<Length>,
+    /// Whether the run has failed because it took too many steps.
+    pub(crate) is_livelock: bool,
     /// The switches that were really taken. This plan repeats the run.
     pub(crate) plan: Plan,
     /// Whether the schedule has the fewest possible preemptions, so that shrinking cannot help.
@@ -101,10 +93,10 @@ impl Run {
         Box::new(Self { index: passed + 1, ..self })
     }
 
-    /// Returns the message of a run that has failed or crashed.
+    /// Returns the message of a run that has failed.
     pub(crate) fn failure(&self) -> Option<&str> {
         match &self.ending {
-            Ending::Failed(message) | Ending::Crashed(message) => Some(message),
+            Ending::Failed(message) => Some(message),
             _ => None,
         }
     }
@@ -117,40 +109,7 @@ pub(crate) enum Ending {
     Passed,
     /// The scenario panicked, deadlocked or did not end, with this message.
     Failed(String),
-    /// The process cannot continue, because of an abort or a memory error with this message.
-    Crashed(String),
     TimedOut,
     /// The run did not repeat its prefix. The stack shows where that was noticed.
     Diverged(Stack),
 }
-
-encode!(enum Length { Unlimited, Beginning { 0: steps }, MustEndWithin { 0: steps } });
-encode!(Prefix { steps, fingerprint });
-encode!(Branch { prefix, switch, cost });
-encode!(Run {
-    ending,
-    reached,
-    plan,
-    is_minimal,
-    index,
-    steps,
-    preemptions,
-    preempted_at,
-    choices,
-    threads,
-    is_concurrent,
-    fingerprint,
-    extra_points,
-    branches,
-    exceeded_bound,
-    deadlocked,
-    log,
-    names
-});
-encode!(enum Ending {
-    Passed,
-    Failed { 0: message },
-    Crashed { 0: message },
-    TimedOut,
-    Diverged { 0: stack }
-});

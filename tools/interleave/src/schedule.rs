@@ -3,11 +3,6 @@
 //! A search repeats the failing run with recording switched on, and makes a [`Schedule`] from its log.
 //! The log is turned into lines of source code only when a trace is asked for, because that is slow.
 
-#[cfg(all(feature = "command", target_os = "linux"))]
-pub(crate) mod explanation;
-#[cfg(all(feature = "command", target_os = "linux"))]
-mod futurelock;
-
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{env, fmt, fs};
@@ -15,7 +10,7 @@ use std::{env, fmt, fs};
 use crate::environment;
 use crate::executor::MAX_STEPS;
 use crate::record::{Action, Entry};
-use crate::run::{Ending, Run};
+use crate::run::Run;
 use crate::source::Sources;
 use crate::trace::{self, Location, Step, text};
 
@@ -44,8 +39,6 @@ pub struct Schedule {
     log: Vec<Entry>,
     threads: Vec<String>,
     failure: Failure,
-    /// Whether the failure ends the process, instead of unwinding.
-    is_crash: bool,
     message: String,
     /// The shell command that replays the schedule.
     pub(crate) command: Option<String>,
@@ -59,7 +52,7 @@ enum Failure {
     Deadlock {
         blocked: Vec<usize>,
     },
-    /// The run did not end, or its process died.
+    /// The run did not end, or its panic is not in the log.
     Other,
 }
 
@@ -74,7 +67,6 @@ impl Schedule {
             log: run.log,
             threads: thread_names(run.threads, &run.names),
             failure: Failure::Other,
-            is_crash: matches!(run.ending, Ending::Crashed(_)),
             message,
             command: None,
         };
@@ -129,8 +121,7 @@ impl Schedule {
         &self.message
     }
 
-    /// Returns the names of all threads of the run. [`Step::thread`] is an index into them,
-    /// except for a tokio task.
+    /// Returns the names of all threads of the run. [`Step::thread`] is an index into them.
     pub fn threads(&self) -> &[String] {
         &self.threads
     }
@@ -146,17 +137,10 @@ impl Schedule {
         self.steps_from(Sources::only(file.into()))
     }
 
-    /// Returns the places in the source at which a thread was preempted.
-    pub fn preemption_points(&self) -> Vec<Location> {
-        let preempted = self.steps().into_iter().filter(|step| step.event.stops_the_thread());
-        preempted.filter_map(|step| step.location).collect()
-    }
-
     /// Returns the trace as text, with a column for each thread and the failure in the last line.
     /// Of a long trace it keeps the beginning, the end and the steps around each preemption.
     pub fn trace(&self) -> String {
-        text::render(&text::shorten(&self.steps()), Location::to_string, |_| None)
-            + &self.last_line()
+        text::render(&text::shorten(&self.steps()), Location::to_string) + &self.last_line()
     }
 
     /// Returns only the lines written with [`note!`](crate::note!) and the failure. A test that
@@ -218,8 +202,7 @@ impl Schedule {
         }
 
         let steps = self.steps_from(Sources::hiding(&root.join("src")));
-        let lines =
-            text::render(&text::shorten(&steps), |location| location.function.clone(), |_| None);
+        let lines = text::render(&text::shorten(&steps), |location| location.function.clone());
         let found = format!("{lines}{}\n", self.last_line());
         if stored == found {
             return;
@@ -256,9 +239,6 @@ impl Schedule {
     fn last_line(&self) -> String {
         let message = text::one_line(&self.message);
         match self.failure {
-            Failure::Panic { thread } if self.is_crash => {
-                format!("{} crashed: {message}", self.threads[thread])
-            }
             Failure::Panic { thread } => format!("{} panicked: {message}", self.threads[thread]),
             _ => message,
         }

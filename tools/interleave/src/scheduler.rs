@@ -6,7 +6,7 @@
 //! [`turns`] lists the candidates, and the scheduler picks the one that its [`Request`] asks for.
 //! The resulting [`Run`] lists the choices that were not taken, which the search tries later.
 //!
-//! A step can also choose a value, such as the branch that `select!` polls first. A thread asks for
+//! A step can also choose a value, such as the waiter that `notify_one` wakes. A thread asks for
 //! one with `turns::choose`. The candidates are then the numbers `0..count` instead of threads, and
 //! the same thread continues. Both kinds of choice are planned, replayed and searched in the same
 //! way, so the `to` of a [`Switch`] may be a value. Any value but 0 counts as a preemption.
@@ -18,21 +18,20 @@ mod fairness;
 
 use std::mem;
 use std::ops::ControlFlow;
-use std::time::Duration;
+use std::time::Instant;
 
 use shuttle::scheduler::{Task, TaskId};
 
 use crate::models::turns::{self, Candidates, Point};
-use crate::models::{self, calm, panics};
+use crate::models::{self, calm};
 use crate::plan::{Plan, Switch};
 use crate::priorities::{Priorities, Rng};
 use crate::record::{self, Action, Stack, State};
-use crate::run::{Branch, Ending, Length, Prefix, Request, Rules, Run};
-use crate::stopwatch;
+use crate::run::{Branch, Ending, Prefix, Request, Rules, Run};
 use crate::tasks::{self, WATCHDOG};
 use fairness::Fairness;
 
-/// Reading the stopwatch at every step would slow the search down.
+/// Reading the real clock at every step would slow the search down.
 const STEPS_PER_TIMEOUT_CHECK: usize = 1024;
 
 /// Unless the rules are adversarial, a ready thread runs once it was passed over this often.
@@ -55,7 +54,7 @@ const FNV_PRIME: u64 = 0x0100_0000_01B3;
 pub(crate) struct Scheduler {
     request: Request,
     rules: Rules,
-    deadline: Option<Duration>,
+    deadline: Option<Instant>,
     /// This is set if the schedule is random.
     priorities: Option<Priorities>,
     fairness: Fairness,
@@ -81,7 +80,7 @@ impl Scheduler {
         request.plan.switches.sort_unstable();
 
         Self {
-            deadline: rules.timeout.and_then(|timeout| stopwatch::now().checked_add(timeout)),
+            deadline: rules.timeout.and_then(|timeout| Instant::now().checked_add(timeout)),
             priorities: request.plan.random.map(|seed| Priorities::new(seed, rules)),
             request,
             rules,
@@ -140,6 +139,7 @@ impl Scheduler {
             self.setup_steps = self.run.steps;
         }
         if let Some(ending) = self.check_limits() {
+            self.run.is_livelock = ending != Ending::TimedOut;
             self.run.ending = ending;
             return None;
         }
@@ -214,40 +214,22 @@ impl Scheduler {
     }
 
     /// Returns how the run ends, if it has taken too many steps or too long.
-    ///
-    /// Stopping must not hide a failure. If a thread has panicked and the test has yet to notice,
-    /// the run continues until its timeout, and then fails.
-    fn check_limits(&mut self) -> Option<Ending> {
+    fn check_limits(&self) -> Option<Ending> {
         let steps = self.run.steps - self.setup_steps;
-        let ending = match self.rules.length {
-            Length::Beginning(limit) if steps > limit && panics::unnoticed().is_none() => {
-                Ending::Passed
-            }
+        match self.rules.max_steps {
             // The verdict on a livelock must not depend on the speed of the machine.
-            Length::MustEndWithin(limit) if steps <= limit => return None,
-            Length::MustEndWithin(limit) if turns::longest_sleep() <= LONG_SLEEP => {
-                let livelock = || format!("livelock: the test has not ended after {limit} steps");
-                Ending::Failed(panics::unnoticed().unwrap_or_else(livelock))
+            Some(limit) if steps <= limit => None,
+            Some(limit) if turns::longest_sleep() <= LONG_SLEEP => {
+                let message = format!("livelock: the test has not ended after {limit} steps");
+                Some(Ending::Failed(message))
             }
-            _ if self.is_late() => panics::unnoticed().map_or(Ending::TimedOut, Ending::Failed),
-            _ => return None,
-        };
-        self.run.reached = Some(self.rules.length);
-        Some(ending)
-    }
-
-    pub(crate) const fn has_reached_limit(&self) -> bool {
-        self.run.reached.is_some()
-    }
-
-    #[cfg(all(feature = "command", target_os = "linux"))]
-    pub(crate) const fn steps(&self) -> usize {
-        self.run.steps
+            _ => self.is_late().then_some(Ending::TimedOut),
+        }
     }
 
     fn is_late(&self) -> bool {
         self.run.steps.is_multiple_of(STEPS_PER_TIMEOUT_CHECK)
-            && self.deadline.is_some_and(|deadline| deadline <= stopwatch::now())
+            && self.deadline.is_some_and(|deadline| deadline <= Instant::now())
     }
 
     fn count_preemption(&mut self) {

@@ -1,8 +1,8 @@
-//! Explores a scenario of any size within a time budget. `cargo interleave` is built on this.
+//! Explores a scenario within a time budget, which helps if it has too many schedules for
+//! [`holds`](crate::holds).
 //!
 //! Two strategies share the budget. The systematic one tries every schedule up to a number of
-//! preemptions, which is feasible for small scenarios. The random one samples larger ones. Of a long
-//! scenario, such as a stress test, mostly the beginning is explored.
+//! preemptions, which is feasible for small scenarios. The random one samples larger ones.
 //!
 //! ```
 //! extern crate interleave as std;
@@ -24,24 +24,21 @@
 //! ```
 
 mod config;
-pub(crate) mod failure;
-mod long;
+mod failure;
 pub(crate) mod random;
 pub(crate) mod shrink;
 pub(crate) mod systematic;
 
-use std::time::Duration;
+use std::time::Instant;
 
 use crate::executor::Executor;
-pub use crate::executor::{Isolate, Scenario};
+pub use crate::executor::Scenario;
 pub use crate::plan::InvalidId;
 use crate::record::{Mode, Stack};
-use crate::run::{Ending, Length, Request, Run};
+use crate::run::{Ending, Request, Run};
 use crate::schedule::Schedule;
 use crate::source::Sources;
-use crate::stopwatch;
 pub use config::{Config, Outcome};
-use config::{EXTENDED_BUDGET, LONG_RUN, MIN_RANDOM_SCHEDULES};
 use random::Random;
 use systematic::Systematic;
 
@@ -61,6 +58,12 @@ const SYSTEMATIC_PHASE_END: f64 = 0.75;
 /// The random phase that follows the systematic one ends when the whole budget is used up.
 const WHOLE_BUDGET: f64 = 1.0;
 
+/// The number of random schedules that a search tries even if that exceeds its budget.
+const MIN_RANDOM_SCHEDULES: usize = 100;
+
+/// The time allowed for reaching [`MIN_RANDOM_SCHEDULES`], as a multiple of the budget.
+const EXTENDED_BUDGET: f64 = 10.0;
+
 /// The run limit for a phase that ends only at its deadline.
 const UNLIMITED_RUNS: usize = usize::MAX;
 
@@ -71,7 +74,7 @@ const BATCH_SPEEDUP: f64 = 20.0;
 const MIN_QUEUE_CAPACITY: usize = 1_000;
 
 /// A search begins by running the default schedule this often.
-pub(crate) const FIRST_RUNS: usize = 2;
+const FIRST_RUNS: usize = 2;
 
 /// A run is in a livelock if it takes this many times as long as the default schedule, and
 /// [`LIVELOCK_STEPS`] more.
@@ -86,17 +89,25 @@ pub(crate) const MAX_SCHEDULES: usize = 1_000_000;
 /// With two or three threads it tries every schedule up to the bound, and random ones afterwards.
 /// With more threads it tries random schedules first. A failure is shrunk to the fewest preemptions
 /// that can be found in time.
+///
+/// The rules are more lenient than those of [`holds`](crate::holds), and closer to what real threads
+/// do. Only a timeout of up to 1 ms can expire while other threads can still run, `park` never wakes
+/// spuriously, a thread that spins is descheduled after a while, and a run ends when its main thread
+/// returns. On the other hand, a thread can also be preempted just after an atomic operation.
 pub fn explore(config: &Config, scenario: &Scenario) -> Outcome {
-    explore_short(config, scenario)
-        .or_else(|run| follow_up(config, scenario, run))
-        .unwrap_or_else(|run| Outcome::Failed(failure::explain(config, scenario, *run)))
+    let mut executor = config.executor(scenario);
+    search(config, &mut executor).unwrap_or_else(|run| match &run.ending {
+        Ending::Diverged(stack) => Outcome::Nondeterministic(describe_divergence(stack)),
+        Ending::TimedOut => Outcome::TooSlow,
+        _ => Outcome::Failed(failure::explain(config, executor, *run)),
+    })
 }
 
-/// Explores a scenario whose runs are short, until one of them needs [`follow_up`].
-pub(crate) fn explore_short(config: &Config, scenario: &Scenario) -> Result<Outcome, Box<Run>> {
-    let executor = config.executor(scenario).with_length(Length::Beginning(LONG_RUN));
+/// Searches until a run does not pass, which is then the error. Once the usual length of a run is
+/// known, it limits the executor's steps.
+fn search(config: &Config, executor: &mut Executor) -> Result<Outcome, Box<Run>> {
     let first = executor.run_request(Request::default());
-    if first.ending != Ending::Passed || first.reached.is_some() {
+    if first.ending != Ending::Passed {
         return Err(first.after(0));
     }
     if first.threads == 1 && first.choices == 0 {
@@ -104,7 +115,7 @@ pub(crate) fn explore_short(config: &Config, scenario: &Scenario) -> Result<Outc
     }
 
     // A second run of the same schedule shows if the scenario is deterministic, and how fast it is.
-    let start = stopwatch::now();
+    let start = Instant::now();
     let second = executor.run_request(Request::default());
     if second.ending != Ending::Passed {
         return Err(second.after(1));
@@ -114,13 +125,13 @@ pub(crate) fn explore_short(config: &Config, scenario: &Scenario) -> Result<Outc
     }
 
     // Do not queue more schedules than there is time to run.
-    let runs_in_budget = BATCH_SPEEDUP * config.budget.div_duration_f64(stopwatch::since(start));
+    let runs_in_budget = BATCH_SPEEDUP * config.budget.div_duration_f64(start.elapsed());
     let capacity = (runs_in_budget as usize).clamp(MIN_QUEUE_CAPACITY, MAX_SCHEDULES);
     let min_demotions = 0;
-    let max_steps = LIVELOCK_FACTOR * first.steps + LIVELOCK_STEPS;
+    executor.rules.max_steps = Some(LIVELOCK_FACTOR * first.steps + LIVELOCK_STEPS);
     let mut search = Search {
         config,
-        executor: executor.with_length(Length::MustEndWithin(max_steps)),
+        executor,
         start,
         systematic: Systematic::new(config.preemptions, capacity, first.extra_points),
         random: Random::new(min_demotions, first.choices, first.extra_points)
@@ -133,25 +144,6 @@ pub(crate) fn explore_short(config: &Config, scenario: &Scenario) -> Result<Outc
             Err(run.after(FIRST_RUNS + passed))
         }
     }
-}
-
-/// Continues a search that `run` has stopped. The error is a run that has failed.
-pub(crate) fn follow_up(
-    config: &Config,
-    scenario: &Scenario,
-    run: Box<Run>,
-) -> Result<Outcome, Box<Run>> {
-    Ok(match &run.ending {
-        Ending::Failed(_) | Ending::Crashed(_) => return Err(run),
-        Ending::Diverged(stack) => Outcome::Nondeterministic(describe_divergence(stack)),
-        Ending::TimedOut if run.threads == 1 && run.choices == 0 => Outcome::TooSlow,
-        Ending::TimedOut if matches!(run.reached, Some(Length::MustEndWithin(_))) => Outcome::Unclear(
-            "it is usually short, but under one schedule it was still spinning when time ran out"
-                .to_owned(),
-        ),
-        // What remains is a default schedule that was cut off or has timed out.
-        Ending::Passed | Ending::TimedOut => long::explore(config, &config.executor(scenario), &run)?,
-    })
 }
 
 /// Says where a run differed from an earlier one with the same schedule.
@@ -179,11 +171,11 @@ pub fn replay(
     Ok(Schedule::of(run, 1))
 }
 
-/// The state of [`explore_short`] after its first two runs.
+/// The state of [`search`] after its first two runs.
 struct Search<'a> {
     config: &'a Config,
-    executor: Executor,
-    start: Duration,
+    executor: &'a Executor,
+    start: Instant,
     systematic: Systematic,
     random: Random,
 }
@@ -201,7 +193,7 @@ impl Search<'_> {
         }
 
         let limit = self.config.limit(self.start, SYSTEMATIC_PHASE_END, UNLIMITED_RUNS);
-        let failed = self.executor.run(&mut self.systematic, limit);
+        let failed = self.executor.run_strategy(&mut self.systematic, limit);
         if let Some(run) = failed {
             return Err(Box::new(run));
         }
@@ -221,7 +213,7 @@ impl Search<'_> {
     /// search has taken `budget_factor` times the budget.
     fn run_random(&mut self, budget_factor: f64, runs: usize) -> Result<(), Box<Run>> {
         let limit = self.config.limit(self.start, budget_factor, runs);
-        self.executor.run(&mut self.random, limit).map_or(Ok(()), |run| Err(Box::new(run)))
+        self.executor.run_strategy(&mut self.random, limit).map_or(Ok(()), |run| Err(Box::new(run)))
     }
 
     /// Returns the outcome of a search in which every run has passed.

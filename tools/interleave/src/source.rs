@@ -24,10 +24,6 @@ const LIBRARY_FOLDERS: [&str; 6] = [
     "/interleave/tokio/src/",
 ];
 
-/// The functions that `#[tokio::test]` calls to start its runtime. The debug information attributes
-/// these calls to the last statement of the test.
-const RUNTIME_CALLS: [&str; 2] = ["build", "block_on"];
-
 /// A statement that spans several lines is cut off once it is longer than this.
 const MAX_STATEMENT_LENGTH: usize = 90;
 
@@ -44,8 +40,6 @@ pub struct Location {
     pub function: String,
     /// The statement as one line. In a one-line closure or async block, it is only the body.
     pub code: String,
-    /// The name of the function that the statement is calling at this place. It may be empty.
-    pub call: String,
 }
 
 impl Location {
@@ -75,9 +69,10 @@ pub(crate) struct Site {
 }
 
 impl Site {
-    /// Returns the function that the line calls directly.
+    /// Returns the function that the line calls directly. The name may be empty.
     pub(crate) fn call(&self) -> &str {
-        &self.location.call
+        // Every `.await` calls `poll`, so that name says nothing.
+        self.calls.last().filter(|call| *call != "poll").map_or("", String::as_str)
     }
 }
 
@@ -110,20 +105,6 @@ impl Sources {
         site
     }
 
-    /// Returns the lines of the user's code in a stack, innermost first.
-    #[cfg(all(feature = "command", target_os = "linux"))]
-    pub(crate) fn call_chain(&mut self, stack: &Stack) -> Vec<Location> {
-        let mut chain: Vec<Location> = Vec::new();
-        let mut stack = stack.clone();
-        while let Some(site) = self.site(&stack) {
-            stack.drain(..=site.depth);
-            if !chain.last().is_some_and(|inner| inner.is_same_line(&site.location)) {
-                chain.push(site.location);
-            }
-        }
-        chain
-    }
-
     /// Walks the stack outwards until it reaches a line of the user's code that is worth showing.
     fn find(&self, stack: &Stack) -> Option<Site> {
         let mut calls: Vec<String> = Vec::new();
@@ -131,7 +112,7 @@ impl Sources {
         let mut is_async_lock = false;
         for (depth, address) in stack.iter().enumerate() {
             for mut location in resolve(*address) {
-                if location.function == "run_in_process" {
+                if location.function == "run_strategy" {
                     // Stop at the executor, because no user code is further out. Resolving libc's
                     // frames there can mean decompressing its debug information, which takes longer
                     // than most searches.
@@ -150,16 +131,10 @@ impl Sources {
                 if location.code.contains("block_on(") && location.code.ends_with('{') {
                     return None; // The line says nothing about where the async block is.
                 }
-                if calls.last().is_some_and(|call| is_added_by_tokio_test(call, &location.code)) {
-                    return None;
-                }
 
                 // Skip a trivial line in favor of its caller, unless the line drops a value.
                 let is_trivial = is_trivial(&location.code);
                 if !is_trivial || calls.last().is_some_and(|call| call == "drop") {
-                    // Every `.await` calls `poll`, so that name says nothing.
-                    let call = calls.last().filter(|call| *call != "poll");
-                    location.call = call.cloned().unwrap_or_default();
                     return Some(Site {
                         location,
                         depth,
@@ -216,15 +191,9 @@ fn resolve(address: usize) -> Vec<Location> {
             column: symbol.colno().unwrap_or(1) as usize,
             function: short_name(&name),
             code: String::new(),
-            call: String::new(),
         });
     });
     locations
-}
-
-/// Returns whether `call` sets up tokio's runtime, although the statement does not mention it.
-fn is_added_by_tokio_test(call: &str, statement: &str) -> bool {
-    RUNTIME_CALLS.contains(&call) && !statement.contains(call)
 }
 
 fn is_tokio_lock(file: &Path) -> bool {

@@ -5,7 +5,7 @@
 //! run but is chosen only when no thread can. Thread numbers skip it: the main thread is task 0 and
 //! thread 0, the watchdog is task 1, and task 2 is thread 1.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 
 use shuttle::scheduler::{Task, TaskId};
 use shuttle_engine::runtime::execution::ExecutionState;
@@ -20,8 +20,6 @@ const OUTSIDE: &str =
 thread_local! {
     /// The threads that the watchdog has found deadlocked.
     static DEADLOCKED: RefCell<Vec<usize>> = const { RefCell::new(Vec::new()) };
-    /// Whether an atomic or a thread-local was used outside a scenario.
-    static WAS_OUTSIDE: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Returns the number of the thread with this task or thread ID.
@@ -42,23 +40,6 @@ pub(crate) fn current() -> Option<usize> {
 /// Returns the number of the current thread, for an operation that needs a scenario.
 pub(crate) fn me() -> usize {
     current().expect(OUTSIDE)
-}
-
-/// Returns whether an atomic or a thread-local is being used outside a scenario, and remembers that.
-pub(crate) fn is_outside() -> bool {
-    let is_outside = current().is_none();
-    if is_outside {
-        WAS_OUTSIDE.set(true);
-    }
-    is_outside
-}
-
-/// Calls `work` outside a scenario, and returns whether it has used an atomic or a thread-local.
-#[cfg(all(feature = "command", target_os = "linux"))]
-pub(crate) fn is_instrumented(work: impl FnOnce()) -> bool {
-    WAS_OUTSIDE.set(false);
-    work();
-    WAS_OUTSIDE.get()
 }
 
 /// Panics outside a scenario, before shuttle would do so with a message about itself.

@@ -12,13 +12,11 @@ use std::{fmt, slice};
 
 pub use shuttle::hint::spin_loop as spin_loop_hint;
 
-use super::{turns, waiters};
+use super::{switch_point, turns};
 
 /// Performs an operation on an atomic, between two switch points.
 fn step<A, R>(atomic: &A, operation: impl FnOnce(&A) -> R) -> R {
-    waiters::step();
-    #[cfg(all(feature = "command", target_os = "linux"))]
-    crate::heap::check_access(std::ptr::from_ref(atomic).cast());
+    switch_point();
     let result = operation(atomic);
     turns::after_atomic();
     result
@@ -216,11 +214,3 @@ impl<T> AtomicPtr<T> {
     pointer_operations!(fetch_ptr_add fetch_ptr_sub fetch_byte_add fetch_byte_sub);
     pointer_operations!(fetch_and fetch_or fetch_xor);
 }
-
-// Older crates still use these deprecated constants.
-#[allow(clippy::declare_interior_mutable_const)]
-pub const ATOMIC_BOOL_INIT: AtomicBool = AtomicBool::new(false);
-#[allow(clippy::declare_interior_mutable_const)]
-pub const ATOMIC_ISIZE_INIT: AtomicIsize = AtomicIsize::new(0);
-#[allow(clippy::declare_interior_mutable_const)]
-pub const ATOMIC_USIZE_INIT: AtomicUsize = AtomicUsize::new(0);

@@ -6,7 +6,8 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-use super::waiters::{Waiters, step};
+use super::switch_point;
+use super::waiters::Waiters;
 
 /// The checker's [`std::sync::Barrier`].
 #[derive(Debug)]
@@ -25,7 +26,7 @@ impl Barrier {
 
     /// Blocks until all threads of this round have arrived. The last one is the leader.
     pub fn wait(&self) -> BarrierWaitResult {
-        step(); // The checker may run other threads here.
+        switch_point(); // The checker may run other threads here.
         let arrival = self.arrivals.fetch_add(1, Relaxed) + 1;
         let last_of_round = arrival.next_multiple_of(self.threads.max(1));
         let is_leader = arrival == last_of_round;

@@ -19,8 +19,8 @@ use crate::tasks;
 /// The time at the start of a scenario. It is not zero, because some code subtracts from `now()`.
 const START: Duration = Duration::from_secs(1 << 25);
 
-/// Reading the clock advances it by this much, except under adversarial rules. Tests that were
-/// written for a real clock expect a later `now()` to be greater, and an elapsed time above zero.
+/// Reading the clock advances it by this much, except under adversarial rules. As on a real
+/// clock, a later `now()` is then greater, and an elapsed time is above zero.
 const TICK: Duration = Duration::from_micros(1);
 
 #[derive(Default)]
@@ -83,7 +83,7 @@ pub(super) fn advanced_to(deadline: Instant) -> impl Future<Output = ()> {
 ///
 /// Time passes when all other threads are waiting too. It can also pass sooner, which counts as
 /// a preemption.
-pub(crate) fn wait_until(deadline: Instant, mut is_done: impl FnMut() -> bool) -> bool {
+pub(super) fn wait_until(deadline: Instant, mut is_done: impl FnMut() -> bool) -> bool {
     let mut done = is_done();
     while !done && !deadline.is_due() {
         let may_advance = turns::wait(Some(deadline.time), time_until(deadline.time));
@@ -151,7 +151,7 @@ impl Instant {
     }
 
     /// Returns the deadline for a timeout. Unlike `+`, this does not panic if it is too long.
-    pub(crate) fn after(timeout: Duration) -> Self {
+    pub(super) fn after(timeout: Duration) -> Self {
         Self { time: Self::now().time.saturating_add(timeout) }
     }
 

@@ -47,12 +47,6 @@ impl<T> LocalKey<T> {
     }
 
     pub fn try_with<R>(&'static self, read: impl FnOnce(&T) -> R) -> Result<R, AccessError> {
-        if cfg!(all(feature = "command", target_os = "linux")) && tasks::is_outside() {
-            // A global allocator runs before the test starts, and a panic in it would deadlock.
-            // There is no thread to own the value yet, so it lasts only for this call.
-            let value = (self.inner.init)();
-            return Ok(read(&value));
-        }
         tasks::assert_in_scenario();
         if mem::needs_drop::<T>() { self.inner.try_with(read) } else { self.plain.try_with(read) }
     }

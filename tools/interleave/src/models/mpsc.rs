@@ -1,7 +1,7 @@
 //! The checker's replacement for `std::sync::mpsc`.
 //!
-//! Each operation first calls `step()`, where the checker may run other threads. After that it is not
-//! preempted unless it blocks, so a real mutex can guard the channel's state.
+//! Each operation starts with a switch point, where the checker may run other threads. After that it
+//! is not preempted unless it blocks, so a real mutex can guard the channel's state.
 //!
 //! In a rendezvous channel, which has a capacity of zero, a send completes only together with a
 //! receive. So this model gives it space for one message, but only while the receiver is receiving.
@@ -18,8 +18,9 @@ use std::time::Duration;
 use std::{fmt, mem};
 
 use super::clock::Instant;
+use super::switch_point;
 use super::thread::idle;
-use super::waiters::{Waiters, step};
+use super::waiters::Waiters;
 
 /// Creates a channel that is never full.
 pub fn channel<T>() -> (Sender<T>, Receiver<T>) {
@@ -63,7 +64,7 @@ pub struct SyncSender<T> {
 
 impl<T> SyncSender<T> {
     pub fn send(&self, message: T) -> Result<(), SendError<T>> {
-        step();
+        switch_point();
         let mut unsent = Some(message);
         let try_push = || {
             let message =
@@ -84,7 +85,7 @@ impl<T> SyncSender<T> {
     }
 
     pub fn try_send(&self, message: T) -> Result<(), TrySendError<T>> {
-        step();
+        switch_point();
         self.channel.push(message)
     }
 }
@@ -98,9 +99,9 @@ impl<T> Clone for SyncSender<T> {
 
 impl<T> Drop for SyncSender<T> {
     fn drop(&mut self) {
-        // Only dropping the last sender affects another thread, so the others need no step.
+        // Only dropping the last sender affects another thread, so the others need no switch.
         if self.channel.state().senders == 1 {
-            step();
+            switch_point();
         }
         let mut state = self.channel.state();
         state.senders -= 1;
@@ -122,12 +123,12 @@ impl<T> RefUnwindSafe for Receiver<T> {}
 
 impl<T> Receiver<T> {
     pub fn recv(&self) -> Result<T, RecvError> {
-        step();
+        switch_point();
         self.channel.receive(None).expect("there is no deadline")
     }
 
     pub fn recv_timeout(&self, timeout: Duration) -> Result<T, RecvTimeoutError> {
-        step();
+        switch_point();
         // Even a timeout of zero receives a message that is already on offer.
         let deadline =
             if self.channel.has_offer() { None } else { Instant::now().checked_add(timeout) };
@@ -137,7 +138,7 @@ impl<T> Receiver<T> {
     }
 
     pub fn try_recv(&self) -> Result<T, TryRecvError> {
-        step();
+        switch_point();
         let received =
             if self.channel.has_offer() { self.channel.receive(None) } else { self.channel.pop() };
         let result = received.ok_or(TryRecvError::Empty)?;
@@ -155,9 +156,9 @@ impl<T> Receiver<T> {
 
 impl<T> Drop for Receiver<T> {
     fn drop(&mut self) {
-        // Without senders, no other thread is affected, so no step is needed.
+        // Without senders, no other thread is affected, so no switch is needed.
         if self.channel.state().senders > 0 {
-            step();
+            switch_point();
         }
         let mut state = self.channel.state();
         state.receiver = ReceiverState::Dropped;

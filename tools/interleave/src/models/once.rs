@@ -2,7 +2,7 @@
 //!
 //! The initializer may be preempted, and std's types would then block the one OS thread on which all
 //! threads of a scenario run. So callers wait in this file's `Once`, and std's types only store the value.
-//! `step()` is where the checker may run other threads.
+//! `switch_point()` is where the checker may run other threads.
 //!
 //! Items without documentation behave like their originals in std.
 //! As there, a static of these types stays initialized until the process ends.
@@ -12,7 +12,8 @@ use std::ops::{Deref, DerefMut};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use super::waiters::{Waiters, step};
+use super::switch_point;
+use super::waiters::Waiters;
 
 /// The checker's [`std::sync::Once`].
 pub struct Once {
@@ -40,10 +41,6 @@ impl OnceState {
     }
 }
 
-/// Older crates still use this deprecated constant.
-#[allow(clippy::declare_interior_mutable_const, reason = "std declares it too")]
-pub const ONCE_INIT: Once = Once::new();
-
 const POISONED: &str = "Once instance has previously been poisoned";
 
 impl Once {
@@ -64,7 +61,7 @@ impl Once {
             return;
         }
 
-        step();
+        switch_point();
         let before = self.wait_for(|state| state != State::Running);
         if before == State::Complete {
             return;
@@ -75,7 +72,7 @@ impl Once {
         let result = catch_unwind(AssertUnwindSafe(|| {
             init(&state);
             // Other threads can see the initializer's last operation before the `Once` is complete.
-            step();
+            switch_point();
         }));
         *self.state() = if result.is_ok() { State::Complete } else { State::Poisoned };
         self.waiters.wake_all();
@@ -84,7 +81,7 @@ impl Once {
 
     pub fn is_completed(&self) -> bool {
         if *self.state() != State::Complete {
-            step();
+            switch_point();
         }
         *self.state() == State::Complete
     }

@@ -20,10 +20,6 @@ thread_local! {
     static ARE_ALLOWED: Cell<bool> = const { Cell::new(false) };
     /// The messages of the panics of the current run.
     static PANICS: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
-    /// Whether the run has caught a panic, which shows that the test expects some.
-    static HAS_CAUGHT: Cell<bool> = const { Cell::new(false) };
-    /// The panics that `join` has not returned, with their threads.
-    static UNNOTICED: RefCell<Vec<(Option<usize>, String)>> = const { RefCell::new(Vec::new()) };
     /// The thread of each panic that has not been caught.
     static UNWINDING: RefCell<Vec<Option<usize>>> = const { RefCell::new(Vec::new()) };
 }
@@ -59,7 +55,6 @@ pub fn catch_unwind<F: FnOnce() -> R + UnwindSafe, R>(body: F) -> std::thread::R
     let result = panic::catch_unwind(body);
     if result.is_err() {
         stop_unwinding();
-        HAS_CAUGHT.set(true);
     }
     result
 }
@@ -74,37 +69,9 @@ pub(super) fn are_allowed() -> bool {
     ARE_ALLOWED.get()
 }
 
-/// Returns the message of the first panic that `join` has not returned yet, unless the test expects
-/// panics.
-pub(crate) fn unnoticed() -> Option<String> {
-    if HAS_CAUGHT.get() {
-        return None;
-    }
-    UNNOTICED.with_borrow(|panics| panics.first().map(|(_, message)| message.clone()))
-}
-
-/// Returns the message of the panic that the current thread is in, if any.
-#[cfg(all(feature = "command", target_os = "linux"))]
-pub(crate) fn current() -> Option<String> {
-    PANICS.with_borrow(|panics| panics.last().cloned()).filter(|_| panicking())
-}
-
-/// Returns whether any thread has panicked in this run.
-#[cfg(all(feature = "command", target_os = "linux"))]
-pub(crate) fn has_panicked() -> bool {
-    PANICS.with_borrow(|panics| !panics.is_empty())
-}
-
-/// Records that the test knows about the panics of a thread.
-pub(super) fn notice(thread: Option<usize>) {
-    UNNOTICED.with_borrow_mut(|panics| panics.retain(|(panicked, _)| *panicked != thread));
-}
-
 pub(super) fn reset() {
     ARE_ALLOWED.set(false);
     PANICS.take();
-    HAS_CAUGHT.set(false);
-    UNNOTICED.take();
     UNWINDING.take();
 }
 
@@ -152,7 +119,6 @@ fn stop_unwinding() {
 fn remember(message: String) {
     start_unwinding();
     record::record(Action::Panics(message.clone()));
-    UNNOTICED.with_borrow_mut(|panics| panics.push((tasks::current(), message.clone())));
     PANICS.with_borrow_mut(|panics| {
         // This is the last chance to explain an abort, because the earlier panics were not printed.
         if ABORTS.contains(&message.as_str()) {

@@ -57,7 +57,7 @@ impl<'scope> Scope<'scope, '_> {
         F: FnOnce() -> T + Send + 'scope,
         T: Send + 'scope,
     {
-        Builder::new().spawn_scoped(self, body).expect("the stack has the default size")
+        Builder::new().spawn_scoped(self, body).expect("spawning never fails")
     }
 }
 

@@ -6,8 +6,6 @@
 
 use std::cell::{Cell, RefCell};
 use std::num::NonZero;
-#[cfg(unix)]
-use std::os::unix::thread::RawPthread;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -29,10 +27,7 @@ use crate::tasks::{self, me};
 /// The same size as std's. A stack uses memory only as far as it is touched.
 pub(crate) const STACK_SIZE: usize = 2 * 1024 * 1024;
 
-/// One terabyte. Tests ask for more than this to make `spawn` fail.
-const MAX_STACK_SIZE: u64 = 1 << 40;
-
-/// Two threads are enough for a race. With four, rayon's idle workers use up most of the search.
+/// Two threads are enough for a race. More would only multiply the schedules.
 const CPUS: NonZero<usize> = NonZero::new(2).unwrap();
 
 thread_local! {
@@ -65,7 +60,8 @@ pub(super) fn preempts_end() -> bool {
 ///
 /// Under adversarial rules, which `holds` uses, the other threads first run until they end or
 /// block. The run passes if all remaining threads are [`idle`], but one that waits for a lock is a
-/// deadlock. Under the default rules the run ends at once, as a process does when `main` returns.
+/// deadlock. Under the rules of `explore` the run ends at once, as a process does when `main`
+/// returns.
 pub(crate) fn end_scenario() {
     // Under any rules, let a thread that is unwinding finish. All threads share std's panic count,
     // so abandoning it would leave `std::thread::panicking` true.
@@ -153,11 +149,6 @@ pub fn sleep(time: Duration) {
     }
 }
 
-/// Sleeps for a number of milliseconds. Std has deprecated this, but older crates still use it.
-pub fn sleep_ms(milliseconds: u32) {
-    sleep(Duration::from_millis(milliseconds.into()));
-}
-
 /// The checker's [`std::thread::JoinHandle`].
 pub struct JoinHandle<T> {
     handle: shuttle::thread::JoinHandle<Result<T>>,
@@ -172,20 +163,12 @@ impl<T> JoinHandle<T> {
     ///
     /// Fails if the thread panicked, which it [must be allowed to](crate::threads_may_panic).
     pub fn join(self) -> Result<T> {
-        let result = idle(|| self.handle.join());
-        panics::notice(Some(tasks::number(self.thread.id())));
-        result?
+        idle(|| self.handle.join())?
     }
 
     /// Returns a handle to the thread.
     pub fn thread(&self) -> &Thread {
         &self.thread
-    }
-
-    /// Lets code that uses `JoinHandleExt` compile. The result is not a real `pthread_t`.
-    #[cfg(unix)]
-    pub fn as_pthread_t(&self) -> RawPthread {
-        usize::from(self.thread.id()) as RawPthread
     }
 
     /// Returns whether the thread has ended.
@@ -217,7 +200,7 @@ where
     F: FnOnce() -> T + Send + 'static,
     T: Send + 'static,
 {
-    Builder::new().spawn(body).expect("the stack has the default size")
+    Builder::new().spawn(body).expect("spawning never fails")
 }
 
 /// The checker's [`std::thread::Builder`].
@@ -250,7 +233,7 @@ impl Builder {
     ///
     /// # Errors
     ///
-    /// Fails if the stack is larger than any system could provide.
+    /// Never fails.
     #[track_caller]
     pub fn spawn<F, T>(self, body: F) -> io::Result<JoinHandle<T>>
     where
@@ -258,7 +241,7 @@ impl Builder {
         T: Send + 'static,
     {
         tasks::assert_in_scenario();
-        let builder = self.configure()?;
+        let builder = self.configure();
 
         let has_ended = Arc::new(AtomicBool::new(false));
         let end_flag = Arc::clone(&has_ended);
@@ -277,15 +260,12 @@ impl Builder {
         Ok(JoinHandle { handle, thread, has_ended })
     }
 
-    fn configure(self) -> io::Result<shuttle::thread::Builder> {
-        if self.stack_size as u64 > MAX_STACK_SIZE {
-            return Err(io::ErrorKind::WouldBlock.into()); // This is what std reports on Linux.
-        }
+    fn configure(self) -> shuttle::thread::Builder {
         let builder = shuttle::thread::Builder::new().stack_size(self.stack_size.max(STACK_SIZE));
-        Ok(match self.name {
+        match self.name {
             Some(name) => builder.name(name),
             None => builder,
-        })
+        }
     }
 }
 

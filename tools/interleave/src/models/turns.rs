@@ -25,9 +25,13 @@ use crate::tasks;
 pub(crate) use candidates::{Candidates, Point};
 use sleepers::Sleepers;
 
-/// Other threads may be busy for at least this long before a sleeper is released, because tests that
-/// were written for real threads expect even a short sleep to outlast a lot of work.
+/// Other threads may be busy for at least this long before a sleeper is released, because on real
+/// threads even a short sleep outlasts a lot of work.
 const MIN_SLEEPER_TIMEOUT: Duration = Duration::from_millis(100);
+
+/// How long threads that could run may be delayed in one run, so that a timeout expires before they
+/// continue. Adversarial rules set no such limit.
+const MAX_DELAY: Duration = Duration::from_millis(1);
 
 /// How much busy time a yield counts for.
 const YIELD_TIME: Duration = Duration::from_micros(50);
@@ -61,7 +65,7 @@ struct ThreadState {
 #[derive(Default)]
 struct Turns {
     is_adversarial: bool,
-    /// How much more time may pass while a thread is ready. Adversarial rules set no such limit.
+    /// How much of [`MAX_DELAY`] is left.
     delay_left: Duration,
     step: usize,
     /// Indexed by thread.
@@ -124,7 +128,7 @@ pub fn steps() -> usize {
 }
 
 /// Lets the scheduler switch to another thread. Threads never switch between two such points.
-pub(crate) fn switch_point() {
+pub(super) fn switch_point() {
     if std::thread::panicking() {
         record(Action::Waits); // The scheduler will not see this stack.
     }
@@ -151,7 +155,7 @@ pub(super) fn after_atomic() {
 }
 
 /// Allows or forbids preempting the current thread, and returns the previous setting.
-pub(crate) fn set_preemptible(is_preemptible: bool) -> bool {
+pub(super) fn set_preemptible(is_preemptible: bool) -> bool {
     // The tasks of a run that was ended early are dropped outside of any thread.
     let Some(thread) = tasks::current() else { return true };
     TURNS.with_borrow_mut(|turns| {
@@ -163,7 +167,7 @@ pub(crate) fn set_preemptible(is_preemptible: bool) -> bool {
 }
 
 /// Returns a number below `count` that is part of the schedule. Any but 0 counts as a preemption.
-pub(crate) fn choose(count: usize) -> usize {
+pub(super) fn choose(count: usize) -> usize {
     TURNS.with_borrow_mut(|turns| {
         turns.value_count = Some(count);
         turns.chosen_value = 0; // The scheduler is not asked while a run is being cleaned up.
@@ -208,7 +212,7 @@ pub(super) fn stop_checking() {
 }
 
 /// Makes a thread that waits with a timeout ready, so that it checks its condition.
-pub(crate) fn wake(thread: usize) {
+pub(super) fn wake(thread: usize) {
     TURNS.with_borrow_mut(|turns| {
         if turns.sleepers.deadline_of(thread).is_some() {
             turns.sleepers.remove(thread);
@@ -232,17 +236,17 @@ pub(crate) fn longest_sleep() -> usize {
 }
 
 /// Ends the run at once, and leaves the other threads where they are.
-pub(crate) fn end_run() {
+pub(super) fn end_run() {
     TURNS.with_borrow_mut(|turns| turns.is_over = true);
     switch_point();
 }
 
 pub(super) fn reset(rules: Rules) {
-    let Rules { is_adversarial, max_delay, .. } = rules;
-    TURNS.set(Turns { is_adversarial, delay_left: max_delay, ..Turns::default() });
+    let is_adversarial = rules.is_adversarial;
+    TURNS.set(Turns { is_adversarial, delay_left: MAX_DELAY, ..Turns::default() });
 }
 
-pub(crate) fn is_adversarial() -> bool {
+pub(super) fn is_adversarial() -> bool {
     TURNS.with_borrow(|turns| turns.is_adversarial)
 }
 

@@ -1,8 +1,8 @@
 //! Blocking and waking for the checker's channels, barriers, `Once` and other simple primitives.
 //!
-//! Such a primitive keeps its state as plain data. An operation calls [`step`], changes the state, and
-//! wakes its [`Waiters`], which check their conditions again. No other thread runs between a check and
-//! the registration of the waker, so no wakeup is lost.
+//! Such a primitive keeps its state as plain data. An operation starts with a switch point, changes
+//! the state, and wakes its [`Waiters`], which check their conditions again. No other thread runs
+//! between a check and the registration of the waker, so no wakeup is lost.
 
 use std::future::poll_fn;
 use std::mem;
@@ -12,28 +12,21 @@ use std::task::{Poll, Wake, Waker};
 use shuttle::future::block_on;
 
 use super::clock::{Instant, wait_until};
-use super::turns::{self, switch_point};
+use super::turns;
 use crate::record::{Action, record};
 use crate::tasks;
 
-/// Lets other threads run. Outside a scenario it does nothing.
-pub(crate) fn step() {
-    if !tasks::is_outside() {
-        switch_point();
-    }
-}
-
 /// The threads that are blocked until some state changes.
 #[derive(Debug)]
-pub(crate) struct Waiters(Mutex<Vec<Waker>>);
+pub(super) struct Waiters(Mutex<Vec<Waker>>);
 
 impl Waiters {
-    pub(crate) const fn new() -> Self {
+    pub(super) const fn new() -> Self {
         Self(Mutex::new(Vec::new()))
     }
 
     /// Blocks until `attempt` returns something. It is called at once, and after each wakeup.
-    pub(crate) fn wait<T>(&self, mut attempt: impl FnMut() -> Option<T>) -> T {
+    pub(super) fn wait<T>(&self, mut attempt: impl FnMut() -> Option<T>) -> T {
         if let Some(result) = attempt() {
             return result;
         }
@@ -49,7 +42,7 @@ impl Waiters {
     }
 
     /// Like [`wait`](Self::wait), but returns `None` at the deadline, if there is one.
-    pub(crate) fn wait_until<T>(
+    pub(super) fn wait_until<T>(
         &self,
         deadline: Option<Instant>,
         mut attempt: impl FnMut() -> Option<T>,
@@ -69,7 +62,7 @@ impl Waiters {
         result
     }
 
-    pub(crate) fn wake_all(&self) {
+    pub(super) fn wake_all(&self) {
         let wakers = mem::take(&mut *self.wakers());
         wakers.into_iter().for_each(Waker::wake);
     }

@@ -3,15 +3,14 @@
 //! Both steps run the scenario again, and those runs may pass or time out. The failure is reported
 //! all the same, with whatever is known.
 
-use std::time::Duration;
+use std::time::Instant;
 
-use super::config::{Config, LONG_RUN};
+use super::config::Config;
 use super::shrink::shrink;
-use crate::executor::{Executor, Limit, Scenario};
+use crate::executor::{Executor, Limit};
 use crate::record::Mode;
-use crate::run::{Length, Request, Run};
+use crate::run::{Request, Run};
 use crate::schedule::Schedule;
-use crate::stopwatch;
 
 /// The maximum number of schedules in each phase of shrinking.
 const MAX_SHRINK_SCHEDULES: usize = 100_000;
@@ -28,14 +27,17 @@ const MAX_SHRINK_TIMEOUTS: u32 = 10;
 /// The timeout of a recorded run is this many times as long, because it takes a backtrace per step.
 const RECORDING_SLOWDOWN: u32 = 4;
 
-pub(crate) fn explain(config: &Config, scenario: &Scenario, mut run: Run) -> Schedule {
+/// While shrinking, a run may take twice the steps of the failed one, and this number more.
+const SPARE_STEPS: usize = 30_000;
+
+/// Shrinks the schedule of a run that has failed under `executor`, and records its trace.
+pub(super) fn explain(config: &Config, mut executor: Executor, mut run: Run) -> Schedule {
     let index = run.index;
 
-    // A run that takes much longer than the failed one has probably missed the failure.
-    let length = run.reached.unwrap_or(Length::Beginning(2 * run.steps + LONG_RUN));
-    let mut executor = config.executor(scenario).with_length(length);
-    // A run that did not end is too slow to shrink, and leaving out switches can cause a livelock.
-    if !run.is_minimal && run.reached.is_none() {
+    // A run that did not end is too slow to shrink.
+    if !run.is_minimal && !run.is_livelock {
+        // Leaving out switches can cause a livelock, and a much longer run has missed the failure.
+        executor.rules.max_steps = Some(2 * run.steps + SPARE_STEPS);
         let limit = shrink_limit(config, &executor, &run);
         run = shrink(&executor, run, None, limit);
     }
@@ -58,9 +60,9 @@ pub(crate) fn explain(config: &Config, scenario: &Scenario, mut run: Run) -> Sch
 
 /// Measures how long the failing run takes, and returns a limit that suits it.
 fn shrink_limit(config: &Config, executor: &Executor, run: &Run) -> Limit {
-    let start = stopwatch::now();
+    let start = Instant::now();
     executor.run_plan(run.plan.clone(), Mode::Searching);
-    let time: Duration = stopwatch::since(start) * MIN_SHRINK_SCHEDULES;
+    let time = start.elapsed() * MIN_SHRINK_SCHEDULES;
     let time = time.min(config.run_timeout.saturating_mul(MAX_SHRINK_TIMEOUTS));
 
     let usual = config.limit(start, SHRINK_BUDGET, MAX_SHRINK_SCHEDULES);

@@ -49,9 +49,7 @@ impl Strategy for Random {
 
     fn passed(&mut self, run: Run) {
         self.passed += 1;
-        // A run that is cut off needs its second half to show what a demotion has caused.
-        let choices = if run.reached.is_some() { run.choices / 2 } else { run.choices };
-        self.choices = self.choices.max(choices);
+        self.choices = self.choices.max(run.choices);
         self.extra_points = run.extra_points;
     }
 }

@@ -24,7 +24,7 @@ pub(crate) fn shrink(
         return best;
     }
     let mut systematic = Systematic::new(bound, limit.runs, best.plan.extra_points);
-    let simpler = executor.run(&mut systematic, limit);
+    let simpler = executor.run_strategy(&mut systematic, limit);
     let is_better = |run: &Run| fails_alike(run, &best) && run.preemptions < best.preemptions;
     simpler.filter(is_better).unwrap_or(best)
 }

@@ -34,10 +34,6 @@ impl AsyncLocks {
         Self { tasks: vec![Task::default(); tasks] }
     }
 
-    pub(super) fn add_task(&mut self) {
-        self.tasks.push(Task::default());
-    }
-
     /// Updates a task's state from the operation that it performs at `site`.
     pub(super) fn observe(&mut self, task: usize, site: &Site, stack: &Stack) {
         let is_release = site.calls.iter().any(|call| call == "drop");

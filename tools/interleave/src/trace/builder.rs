@@ -4,19 +4,14 @@
 //! backtrace in the log contains that operation's line. The line becomes a step when the thread is
 //! chosen to continue. One line can consist of many operations, which are merged into one step
 //! unless another thread runs between them.
-//!
-//! Each tokio task is shown as a thread of its own, whichever thread polls it.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::mem;
 
 use super::async_locks::AsyncLocks;
 use super::step::{Event, Step, Wait};
 use crate::record::{Action, Entry, Preemption, Stack, State};
 use crate::source::{Location, Site, Sources};
-
-/// The function that tokio's `select!` calls to choose its first branch.
-const SELECT_CALL: &str = "thread_rng_n";
 
 /// Receives the entries of a log in order, and builds the steps of the trace.
 pub(crate) struct Builder {
@@ -25,8 +20,6 @@ pub(crate) struct Builder {
     sources: Sources,
     steps: Vec<Step>,
     threads: Vec<Thread>,
-    /// The tokio tasks, by their IDs.
-    tasks: BTreeMap<u64, Task>,
     /// The threads that hold each lock, by the lock's address.
     holders: HashMap<usize, Vec<usize>>,
     async_locks: AsyncLocks,
@@ -49,18 +42,6 @@ struct Thread {
     is_waiting: bool,
     /// The operations that it has performed in its current line.
     operations: Vec<Stack>,
-    /// Whether it is a task that has been made to yield, and whose poll has not returned yet.
-    is_yielding: bool,
-    /// The tokio task that it is polling, as an index into [`Builder::threads`].
-    polled: Option<usize>,
-}
-
-/// A tokio task.
-struct Task {
-    /// The index of the thread that stands for it.
-    thread: usize,
-    spawn_stack: Stack,
-    has_ended: bool,
 }
 
 impl Builder {
@@ -71,7 +52,6 @@ impl Builder {
             sources,
             steps: Vec::new(),
             threads,
-            tasks: BTreeMap::new(),
             holders: HashMap::new(),
             async_locks: AsyncLocks::new(names.len()),
             has_spawned: false,
@@ -80,16 +60,16 @@ impl Builder {
     }
 
     pub(crate) fn add(&mut self, entry: &Entry) {
-        let thread = self.task_or_thread(entry.thread);
+        let thread = entry.thread;
         self.entries += 1;
         self.threads[thread].last_entry = self.entries;
         match &entry.action {
             Action::Stops { next, state } => {
                 self.threads[thread].stack.clone_from(&entry.stack);
-                if *next != entry.thread && *state != State::Runnable {
+                if *next != thread && *state != State::Runnable {
                     self.block(thread, *state);
                 }
-                self.resume(self.task_or_thread(*next));
+                self.resume(*next);
             }
             Action::Waits => self.threads[thread].stack.clone_from(&entry.stack),
             Action::WaitsForLock(lock) => {
@@ -107,29 +87,10 @@ impl Builder {
                 }
             }
             Action::Preemption(preemption) => self.preempt(thread, *preemption, &entry.stack),
-            Action::Spawns(id) => self.add_task(*id, &entry.stack),
-            Action::Polls(id) => {
-                self.threads[thread].is_yielding = false;
-                let task = id.and_then(|id| self.tasks.get(&id));
-                self.threads[entry.thread].polled = task.map(|task| task.thread);
-            }
-            Action::Ends(id) => {
-                self.tasks.entry(*id).and_modify(|task| task.has_ended = true);
-            }
-            Action::Future { .. } => {}
-            Action::Yields => {
-                self.deviate(thread, Event::Yields, &entry.stack);
-                self.threads[thread].is_yielding = true;
-            }
-            Action::Selects { text, is_default: true } => {
-                // The default matters only in a `select!` that the user has written.
-                let site = self.sources.site(&entry.stack);
-                if let Some(site) = site.filter(|site| site.call() == SELECT_CALL) {
-                    self.replace_or_push(thread, Some(site.location), Event::Note(text.clone()));
-                }
-            }
-            Action::Selects { text, .. } | Action::Deviation(text) => {
-                self.deviate(thread, Event::Deviation(text.clone()), &entry.stack);
+            Action::Deviation(text) => {
+                // The choice was a switch point in the same line, which has yet to do its work.
+                let location = self.sources.site(&entry.stack).map(|site| site.location);
+                self.replace_or_push(thread, location, Event::Deviation(text.clone()));
             }
             Action::Note(text) => self.push(thread, None, Event::Note(text.clone())),
             Action::Panics(message) => {
@@ -142,21 +103,11 @@ impl Builder {
     /// Returns the steps. They end with the places where the `blocked` threads wait forever, in the
     /// order in which they blocked.
     pub(crate) fn finish(mut self, blocked: &[usize]) -> Vec<Step> {
-        let mut blocked: Vec<_> =
-            blocked.iter().map(|thread| self.task_or_thread(*thread)).collect();
-        if !blocked.is_empty() {
-            blocked.extend(self.suspended_tasks());
-        }
+        let mut blocked = blocked.to_vec();
         blocked.sort_by_key(|thread| self.threads[*thread].last_entry);
-        blocked.dedup();
         let mut last_steps = Vec::new();
         for thread in blocked {
-            let step = self.deadlocked_step(thread);
-            // Tokio's workers are tasks too, and it says nothing that they are idle.
-            let is_task = self.tasks.values().any(|task| task.thread == thread);
-            if step.location.is_some() || !is_task {
-                last_steps.push(step);
-            }
+            last_steps.push(self.deadlocked_step(thread));
         }
 
         // Avoid showing the same line twice in a row.
@@ -169,47 +120,7 @@ impl Builder {
         }
 
         self.steps.extend(last_steps);
-        self.introduce_tasks();
         self.steps
-    }
-
-    /// Returns the task that a thread is polling, or else that thread.
-    fn task_or_thread(&self, thread: usize) -> usize {
-        self.threads[thread].polled.unwrap_or(thread)
-    }
-
-    fn add_task(&mut self, id: u64, spawn_stack: &Stack) {
-        let thread = self.threads.len();
-        self.tasks.insert(id, Task { thread, spawn_stack: spawn_stack.clone(), has_ended: false });
-        self.threads.push(Thread::default());
-        self.names.push(format!("task {id}"));
-        self.async_locks.add_task();
-    }
-
-    /// Returns the tasks that have run some of the user's code, and have not ended.
-    fn suspended_tasks(&self) -> impl Iterator<Item = usize> {
-        let unfinished = self.tasks.values().filter(|task| !task.has_ended).map(|task| task.thread);
-        unfinished.filter(|thread| self.steps.iter().any(|step| step.thread == *thread))
-    }
-
-    /// Says before the first step of each task where it was spawned.
-    fn introduce_tasks(&mut self) {
-        for task in self.tasks.values() {
-            let first = self.steps.iter().position(|step| step.thread == task.thread);
-            let Some(first) = first else { continue };
-            let origin = match self.sources.site(&task.spawn_stack) {
-                Some(Site { location, .. }) => format!("spawned in {location}: {}", location.code),
-                None => "spawned by a dependency".to_owned(),
-            };
-            self.steps.insert(first, self.step(task.thread, None, Event::Note(origin)));
-        }
-    }
-
-    /// Adds the step for a yield, or for an unusual result of a socket or a `select!`.
-    fn deviate(&mut self, thread: usize, event: Event, stack: &Stack) {
-        let location = self.sources.site(stack).map(|site| site.location);
-        // The choice was a switch point in the same line, but that line has yet to do its work.
-        self.replace_or_push(thread, location, event);
     }
 
     fn step(&self, thread: usize, location: Option<Location>, event: Event) -> Step {
@@ -275,12 +186,6 @@ impl Builder {
         }
 
         let Some(site) = self.visible_site(thread) else { return };
-        // On its way out of the await, a task only arranges to be woken.
-        if self.threads[thread].is_yielding
-            && self.steps.last().is_some_and(|last| is_at(last, thread, Some(&site.location)))
-        {
-            return;
-        }
         if !self.has_spawned && site.calls.iter().any(|call| call == "spawn") {
             // No other thread existed that could have interfered with the lines so far.
             self.has_spawned = true;

@@ -9,7 +9,7 @@ use crate::source::Location;
 /// One line of a trace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Step {
-    /// The number of the thread or task. The scenario itself is number 0.
+    /// The number of the thread. The scenario itself is number 0.
     pub thread: usize,
     /// The name of the thread, which is unique in the trace.
     pub name: String,
@@ -49,9 +49,7 @@ pub enum Event {
     SpuriousWakeup,
     /// It has yielded, and runs again before all other threads have had a turn.
     OutOfTurn,
-    /// It is a tokio task, and lets the others run at an await that might have been ready.
-    Yields,
-    /// A socket or a `select!` does something unusual, such as returning a part of a message.
+    /// A `Condvar` does the unusual thing in this text, such as waking another waiter.
     Deviation(String),
 }
 
@@ -66,8 +64,8 @@ impl Event {
     }
 
     /// Returns whether the thread of this step is the one that is preempted.
-    pub(crate) fn stops_the_thread(&self) -> bool {
-        matches!(self, Self::Preempted | Self::PreemptedAfterAtomic | Self::Yields)
+    pub(super) fn stops_the_thread(&self) -> bool {
+        matches!(self, Self::Preempted | Self::PreemptedAfterAtomic)
     }
 }
 
@@ -88,7 +86,6 @@ impl fmt::Display for Event {
             Self::TimeoutExpires => f.write_str("timeout expires"),
             Self::SpuriousWakeup => f.write_str("spurious wakeup"),
             Self::OutOfTurn => f.write_str("runs out of turn"),
-            Self::Yields => f.write_str("yields"),
         }
     }
 }

@@ -37,13 +37,9 @@ impl Columns {
     }
 }
 
-/// Returns one line per row, which starts with what `margin` says about the step's location and ends
-/// with the step's `remark`, if any. A row that is `None` stands for omitted steps.
-pub(crate) fn render(
-    rows: &[Option<&Step>],
-    margin: impl Fn(&Location) -> String,
-    remark: impl Fn(&Step) -> Option<String>,
-) -> String {
+/// Returns one line per row, which starts with what `margin` says about the step's location. A row
+/// that is `None` stands for omitted steps.
+pub(crate) fn render(rows: &[Option<&Step>], margin: impl Fn(&Location) -> String) -> String {
     let margin = |step: &Step| shown_location(step).map(&margin).unwrap_or_default();
     let width = rows.iter().flatten().map(|step| margin(step).len()).max().unwrap_or(0);
     let columns = Columns::new(rows.iter().flatten().map(|step| step.thread));
@@ -57,10 +53,7 @@ pub(crate) fn render(
         let label = columns.indent(step.thread) + &step.name;
         let label_width = label.len().next_multiple_of(COLUMN_WIDTH);
         let is_last = index + 1 == rows.len();
-        let mut body = body(step, is_last);
-        if let Some(remark) = remark(step) {
-            body += &format!("  // {remark}");
-        }
+        let body = body(step, is_last);
         text += &format!("{:width$}  {label:label_width$} {body}\n", margin(step));
     }
     text
@@ -104,11 +97,8 @@ pub(crate) fn shorten(steps: &[Step]) -> Vec<Option<&Step>> {
             is_kept[start..end].fill(true);
         }
     }
-    select(steps, &is_kept)
-}
 
-/// Returns the rows for the steps that are kept, with one `None` for each stretch of the others.
-pub(crate) fn select<'a>(steps: &'a [Step], is_kept: &[bool]) -> Vec<Option<&'a Step>> {
+    // Each stretch of omitted steps becomes one row.
     let rows = steps.iter().zip(is_kept).map(|(step, is_kept)| is_kept.then_some(step));
     let mut rows: Vec<_> = rows.collect();
     rows.dedup_by(|next, previous| next.is_none() && previous.is_none());

@@ -1,5 +1,5 @@
-//! Tests of `explore`, the search with a time budget that `cargo interleave` uses, and of the
-//! random schedules that `holds` tries beyond its bound.
+//! Tests of `explore`, the search with a time budget, and of the random schedules that `holds`
+//! tries beyond its bound.
 //!
 //! `main.rs` makes `std` the checker's simulated version. The actual standard library is `real`.
 
@@ -86,40 +86,17 @@ fn a_random_failure_is_shrunk_and_can_be_replayed() {
 
     let Outcome::Failed(schedule) = explore(&generous(), &scenario) else { panic!("it passed") };
     assert_eq!(schedule.preemptions(), 1, "{schedule}");
-    let points = schedule.preemption_points();
-    assert!(points.len() == 1 && points[0].file.ends_with("search.rs"), "{points:?}\n{schedule}");
+    let steps = schedule.steps();
+    let preempted = steps.iter().find(|step| step.event.is_preemption()).unwrap();
+    let location = preempted.location.as_ref();
+    assert!(location.is_some_and(|location| location.file.ends_with("search.rs")), "{schedule}");
 
     let replayed = replay(&generous(), &schedule.id(), &scenario).unwrap().unwrap();
-    assert_eq!(replayed.steps(), schedule.steps());
+    assert_eq!(replayed.steps(), steps);
 
     // The default schedule passes, and "1.2" is not a valid ID.
     assert!(replay(&generous(), "default", &scenario).unwrap().is_none());
     assert!(replay(&generous(), "1.2", &scenario).is_err());
-}
-
-/// `cargo interleave` uses `isolate` to give each run its own process. Here it just calls the run.
-#[test]
-fn isolated_runs_give_the_same_results() {
-    let scenario = Counting { threads: 2, increments: 1 }.scenario(in_two_steps);
-    let failing_trace = |config: &Config| {
-        let outcome = explore(config, &scenario);
-        let Outcome::Failed(schedule) = outcome else { panic!("{outcome:?}") };
-        schedule.trace()
-    };
-
-    let isolated = Config { isolate: Some(|run| Ok(run())), ..generous() };
-
-    assert_eq!(failing_trace(&generous()), failing_trace(&isolated));
-}
-
-#[test]
-fn an_isolated_run_that_is_killed_is_a_failure() {
-    let killed = Config { isolate: Some(|_| Err("it was killed".to_owned())), ..generous() };
-    let scenario = Counting { threads: 2, increments: 1 }.scenario(atomically);
-
-    let outcome = explore(&killed, &scenario);
-
-    assert!(matches!(outcome, Outcome::Failed(schedule) if schedule.message() == "it was killed"));
 }
 
 /// The flag is a real atomic outside the scenario, so the first run is shorter than the others.
@@ -160,7 +137,7 @@ fn an_endless_run_without_threads_times_out() {
 }
 
 #[test]
-fn only_adversarial_rules_let_a_long_timeout_expire_early() {
+fn only_holds_lets_a_long_timeout_expire_early() {
     let scenario: Scenario = Arc::new(|| {
         let (sender, receiver) = mpsc::channel();
         thread::spawn(move || sender.send(()));
@@ -170,9 +147,7 @@ fn only_adversarial_rules_let_a_long_timeout_expire_early() {
     let outcome = explore(&generous(), &scenario);
     assert!(matches!(outcome, Outcome::Exhaustive { .. }), "{outcome:?}");
 
-    let adversarial = Config { adversarial: true, ..generous() };
-    let outcome = explore(&adversarial, &scenario);
-    assert!(matches!(outcome, Outcome::Failed(_)), "{outcome:?}");
+    assert!(interleave::try_holds(1, move || scenario()).is_err());
 }
 
 /// The sender takes many steps without blocking. That must not make the timeout expire.
@@ -191,7 +166,7 @@ fn a_long_timeout_outlasts_a_busy_thread() {
     });
 
     let outcome = explore(&Config { budget: Duration::ZERO, ..generous() }, &scenario);
-    assert!(matches!(outcome, Outcome::Beginning { whole: 2, .. }), "{outcome:?}");
+    assert!(matches!(outcome, Outcome::Random { .. }), "{outcome:?}");
 }
 
 /// The `Drop` contains a switch point, so the main thread can end while another is inside it.
@@ -236,6 +211,25 @@ fn a_thread_that_spins_without_yielding_is_descheduled_and_left_behind() {
 
     let outcome = explore(&Config { preemptions: 0, ..generous() }, &scenario);
     assert!(matches!(outcome, Outcome::Exhaustive { .. }), "{outcome:?}");
+}
+
+/// The other thread sets the flag only if it runs second, as it does in the default schedule.
+#[test]
+fn a_schedule_that_never_ends_is_reported_as_a_livelock() {
+    let scenario: Scenario = Arc::new(|| {
+        let is_requested = AtomicBool::new(false);
+        let is_done = AtomicBool::new(false);
+        thread::scope(|scope| {
+            scope.spawn(|| is_done.store(is_requested.load(SeqCst), SeqCst));
+            is_requested.store(true, SeqCst);
+            while !is_done.load(SeqCst) {
+                thread::yield_now();
+            }
+        });
+    });
+
+    let Outcome::Failed(schedule) = explore(&generous(), &scenario) else { panic!("it passed") };
+    assert!(schedule.message().starts_with("livelock"), "{}", schedule.message());
 }
 
 /// To see 1 and then 2, the reader has to run twice between two steps of the writer.

@@ -14,8 +14,6 @@ use interleave::trace::{Event, Wait};
 use interleave::{block_on, fails, until_others_wait};
 use tokio::{sync, task};
 
-use crate::tickets;
-
 /// A helper that only locks says nothing about the bug, so the trace shows its caller.
 #[test]
 fn a_locking_helper_is_shown_as_its_caller() {
@@ -110,21 +108,26 @@ fn a_long_trace_is_shortened() {
 }
 
 #[test]
-fn the_scenario_on_the_librarys_page_has_the_trace_on_that_page() {
+fn the_scenario_on_the_checkers_page_has_the_trace_on_that_page() {
+    fn sell(free: &Mutex<Vec<u32>>) -> Option<u32> {
+        let seat = *free.lock().unwrap().last()?;
+        free.lock().unwrap().pop();
+        Some(seat)
+    }
     let schedule = fails(|| {
-        let hall = Arc::new(tickets::Hall::new(2));
-        let theirs = Arc::clone(&hall);
-        let other = thread::spawn(move || theirs.sell_carelessly());
-        assert_ne!(hall.sell_carelessly(), other.join().unwrap(), "a seat is sold twice");
+        let free = Arc::new(Mutex::new(vec![1]));
+        let shared = Arc::clone(&free);
+        let other = thread::spawn(move || sell(&shared));
+        assert_ne!(sell(&free), other.join().unwrap(), "a seat is sold twice");
     });
 
-    let page = include_str!("../../library.md");
+    let page = include_str!("../../README.md");
     let (_, rest) =
         last_code_block(page, "rust,test_harness,no_run").split_once("holds(2, || {").unwrap();
     let (scenario, _) = rest.split_once("});").unwrap();
     assert!(include_str!("traces.rs").contains(scenario), "the page has another scenario");
 
-    let shown = without_own_locations(last_code_block(page, "text"), "test.rs");
+    let shown = without_own_locations(last_code_block(page, "text"), "schedules.rs");
     let found = without_own_locations(&schedule.trace(), "traces.rs");
     assert_eq!(shown.last(), found.last(), "{schedule}");
     if std::env::var("INTERLEAVE_COMPARE").is_ok_and(|value| value == "1") {
