@@ -55,8 +55,6 @@ pub(crate) struct Branch {
 #[derive(Debug, Default)]
 pub(crate) struct Run {
     pub(crate) ending: Ending,
-    /// Whether the run has failed because it took too many steps.
-    pub(crate) is_livelock: bool,
     /// The switches that were really taken. This plan repeats the run.
     pub(crate) plan: Plan,
     /// Whether the schedule has the fewest possible preemptions, so that shrinking cannot help.
@@ -96,7 +94,7 @@ impl Run {
     /// Returns the message of a run that has failed.
     pub(crate) fn failure(&self) -> Option<&str> {
         match &self.ending {
-            Ending::Failed(message) => Some(message),
+            Ending::Failed(message) | Ending::Livelock(message) => Some(message),
             _ => None,
         }
     }
@@ -109,6 +107,8 @@ pub(crate) enum Ending {
     Passed,
     /// The scenario panicked, deadlocked or did not end, with this message.
     Failed(String),
+    /// The run has exceeded [`Rules::max_steps`], as this message says.
+    Livelock(String),
     TimedOut,
     /// The run did not repeat its prefix. The stack shows where that was noticed.
     Diverged(Stack),

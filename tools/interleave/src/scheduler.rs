@@ -139,7 +139,6 @@ impl Scheduler {
             self.setup_steps = self.run.steps;
         }
         if let Some(ending) = self.check_limits() {
-            self.run.is_livelock = ending != Ending::TimedOut;
             self.run.ending = ending;
             return None;
         }
@@ -221,7 +220,7 @@ impl Scheduler {
             Some(limit) if steps <= limit => None,
             Some(limit) if turns::longest_sleep() <= LONG_SLEEP => {
                 let message = format!("livelock: the test has not ended after {limit} steps");
-                Some(Ending::Failed(message))
+                Some(Ending::Livelock(message))
             }
             _ => self.is_late().then_some(Ending::TimedOut),
         }

@@ -9,7 +9,7 @@ use super::config::Config;
 use super::shrink::shrink;
 use crate::executor::{Executor, Limit};
 use crate::record::Mode;
-use crate::run::{Request, Run};
+use crate::run::{Ending, Request, Run};
 use crate::schedule::Schedule;
 
 /// The maximum number of schedules in each phase of shrinking.
@@ -35,7 +35,7 @@ pub(super) fn explain(config: &Config, mut executor: Executor, mut run: Run) -> 
     let index = run.index;
 
     // A run that did not end is too slow to shrink.
-    if !run.is_minimal && !run.is_livelock {
+    if !run.is_minimal && !matches!(run.ending, Ending::Livelock(_)) {
         // Leaving out switches can cause a livelock, and a much longer run has missed the failure.
         executor.rules.max_steps = Some(2 * run.steps + SPARE_STEPS);
         let limit = shrink_limit(config, &executor, &run);
