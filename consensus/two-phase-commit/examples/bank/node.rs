@@ -3,12 +3,13 @@
 //! The tests run this file with both variants, so it takes `Coordinator` from its parent module.
 
 use std::collections::BTreeMap;
-use std::io::{self, ErrorKind};
+use std::fmt::Display;
+use std::io::{self, ErrorKind, Write as _};
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 use std::sync::Arc;
-use std::thread;
 use std::time::Duration;
+use std::{process, thread};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -81,7 +82,7 @@ pub(crate) fn run_bank(address: SocketAddr, folder: &Path, initial: i64) -> Resu
             Some(Reply::Vote(vote))
         }
         Request::Decide(tx, outcome) => {
-            bank.decide(tx, outcome).expect("the log works, or there is no acknowledgement");
+            bank.decide(tx, outcome).unwrap_or_else(|error| exit(&error));
             report(&format!("Transaction {tx}: {outcome:?}"));
             Some(Reply::Acknowledgement)
         }
@@ -114,10 +115,21 @@ pub(crate) fn run_coordinator(
     };
     tcp::serve(&listen("coordinator", address)?, move |request| {
         let result = transfer(&request);
+        if let Err(error @ CommitError::LogFailed) = &result {
+            exit(error);
+        }
         let text = result.as_ref().map_or_else(ToString::to_string, |()| "committed".into());
         report(&format!("{} from {} to {}: {text}", request.amount, request.from, request.to));
         Some(result)
     })
+}
+
+/// Ends the process after a failed write. Only a restart makes its log usable again, and until then
+/// the money of unfinished transfers stays reserved.
+fn exit(error: &dyn Display) -> ! {
+    // `eprintln!` would panic if the output goes to the same full disk.
+    let _ = writeln!(io::stderr(), "error: {error}");
+    process::exit(1)
 }
 
 fn listen(role: &str, address: SocketAddr) -> Result<TcpListener, BoxError> {

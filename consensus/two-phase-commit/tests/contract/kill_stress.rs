@@ -50,6 +50,26 @@ fn a_client_whose_coordinator_dies_is_told_that_the_outcome_is_unknown() {
     assert!(error.starts_with("outcome unknown"), "{error}");
 }
 
+/// A process that stayed up with a log that has failed would keep money reserved forever.
+#[test]
+#[cfg(target_os = "linux")]
+fn the_coordinator_and_a_bank_exit_once_their_disk_is_full() {
+    for victim in [0, 2] {
+        let folder = tempfile::tempdir().unwrap();
+        let addresses = free_addresses(3).unwrap();
+        let mut nodes = [0, 1, 2].map(|index| start_node(index, &addresses, folder.path()));
+        let transfer = || Transfer { from: 1, to: 2, amount: 1 }.send(addresses[0]);
+        wait_until(|| transfer() == Ok(Ok(())));
+
+        let node = &mut nodes[victim].0;
+        let limit = ["--fsize=0", "--pid", &node.id().to_string()];
+        assert!(Command::new("prlimit").args(limit).status().unwrap().success());
+        assert_ne!(transfer(), Ok(Ok(())));
+        wait_until(|| node.try_wait().unwrap().is_some());
+        assert_eq!(node.wait().unwrap().code(), Some(1));
+    }
+}
+
 /// Kills and restarts the nodes of each step together, and then checks every transfer.
 fn restart_during_transfers(steps: impl Iterator<Item = Vec<usize>>) {
     let folder = tempfile::tempdir().unwrap();
@@ -152,7 +172,13 @@ fn count_commits(folder: &Path) -> BTreeMap<u32, usize> {
 fn start_node(index: usize, addresses: &[SocketAddr], folder: &Path) -> Process {
     let (_crate, module) = module_path!().split_once("::").unwrap();
     let addresses: Vec<_> = addresses.iter().map(SocketAddr::to_string).collect();
-    let mut command = Command::new(env::current_exe().unwrap());
+    let program = env::current_exe().unwrap();
+    let mut command = Command::new(&program);
+    if cfg!(target_os = "linux") {
+        // With `SIGXFSZ` ignored, a write beyond the file size limit fails as on a full disk.
+        command = Command::new("sh");
+        command.args(["-c", "trap '' XFSZ; exec \"$0\" \"$@\""]).arg(program);
+    }
     command.args(["--exact", &format!("{module}::node_process"), "--ignored", "--nocapture"]);
     command.env("NODE", index.to_string()).env("ADDRESSES", addresses.join(" "));
     command.env("FOLDER", folder.join(index.to_string())).stdout(Stdio::null());
@@ -160,7 +186,7 @@ fn start_node(index: usize, addresses: &[SocketAddr], folder: &Path) -> Process 
 }
 
 #[test]
-#[ignore = "the test above runs this as a child process"]
+#[ignore = "the tests above run this as a child process"]
 fn node_process() {
     let Ok(index) = env::var("NODE") else { return };
     exit_with_parent();
