@@ -2,7 +2,7 @@
 //!
 //! `protox` parses the files, so `protoc` does not have to be installed.
 //!
-//! It also extracts the Rust code of the chapter, for `tests/servers/etcd.rs`.
+//! It also extracts the chapter's code for etcd, for `tests/servers/etcd.rs`.
 
 use std::path::Path;
 use std::{env, fs};
@@ -18,8 +18,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     println!("cargo::rerun-if-changed={CHAPTER}");
     let chapter = fs::read_to_string(CHAPTER)?;
+    let (_, section) = chapter.split_once("## Using etcd").ok_or("etcd's section is missing")?;
     let code: String =
-        chapter.split("```").filter_map(|block| block.strip_prefix("rust")).collect();
+        section.split("```").filter_map(|block| block.strip_prefix("rust")).collect();
     fs::write(Path::new(&env::var("OUT_DIR")?).join("chapter.rs"), code)?;
     Ok(())
 }

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::error::Error as _;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 use std::{fmt, mem};
 
@@ -50,6 +51,8 @@ pub struct Postgres {
     id: ParticipantId,
     config: Config,
     timeout: Duration,
+    /// This is true until the server has failed to set `tcp_user_timeout`, which needs Linux.
+    has_user_timeout: AtomicBool,
     /// The most recently used connection is reused first, so that the surplus ones expire.
     idle: Mutex<Vec<Idle>>,
     prepared: Mutex<BTreeMap<TxId, Client>>,
@@ -65,9 +68,9 @@ impl Postgres {
     /// Describes the database at a URL such as `postgres://user@host/database`, without connecting.
     ///
     /// After `timeout`, the server cancels a statement, also one that is waiting for a lock, and ends
-    /// an operation that sends no statement. A server whose machine is gone is noticed after a few
-    /// timeouts, but one whose process is frozen is not. With
-    /// `?sslmode=require`, the server needs a certificate that the system trusts.
+    /// an operation that sends no statement. On Linux, both ends notice a dead network after a few
+    /// timeouts. A server whose process is frozen is not noticed. With `?sslmode=require`, the server
+    /// needs a certificate that the system trusts.
     ///
     /// # Errors
     ///
@@ -86,6 +89,7 @@ impl Postgres {
             id,
             config,
             timeout,
+            has_user_timeout: AtomicBool::new(true),
             idle: Mutex::default(),
             prepared: Mutex::default(),
             recovery: Mutex::default(),
@@ -139,11 +143,30 @@ impl Postgres {
             _ => self.config.connect(NoTls),
         };
         let mut client = client.map_err(describe)?;
-        let ms = self.timeout.as_millis();
-        let sql =
-            format!("SET statement_timeout = {ms}; SET idle_in_transaction_session_timeout = {ms}");
-        client.batch_execute(&sql).map_err(describe)?;
+        self.set_timeouts(&mut client).map_err(describe)?;
         Ok(client)
+    }
+
+    /// Keeps the server from holding our locks and our connection after we have vanished.
+    fn set_timeouts(&self, client: &mut Client) -> Result<(), Error> {
+        let ms = self.timeout.as_millis();
+        let seconds = self.timeout.as_secs().max(1);
+        // Probing starts early, so that one lost probe does not end the connection.
+        let idle = seconds.div_ceil(2);
+        client.batch_execute(&format!(
+            "SET statement_timeout = {ms}; SET idle_in_transaction_session_timeout = {ms};
+             SET tcp_keepalives_idle = {idle}; SET tcp_keepalives_interval = 1"
+        ))?;
+
+        // None of those stops a server that is sending rows into a dead network. A server that lacks
+        // the option logs every attempt to set it, and leaves it at 0.
+        if self.has_user_timeout.load(Relaxed) {
+            let sql = "SELECT set_config(name, $1, false) <> '0' FROM pg_settings
+                       WHERE name = 'tcp_user_timeout'";
+            let row = client.query_opt(sql, &[&format!("{seconds}s")])?;
+            self.has_user_timeout.store(row.is_some_and(|row| row.get(0)), Relaxed);
+        }
+        Ok(())
     }
 
     fn on_recovery_connection<T>(

@@ -52,6 +52,10 @@ pub(crate) async fn consume(
         // How long the partitions of a crashed member stay idle. Brokers accept no less by default.
         .set("session.timeout.ms", "6000")
         .set("heartbeat.interval.ms", "1000")
+        // With the defaults, the client stays silent for up to a minute after a network has healed.
+        .set("socket.timeout.ms", "10000")
+        .set("socket.connection.setup.timeout.ms", "5000")
+        .set("reconnect.backoff.max.ms", "1000")
         .create_with_context(member)?;
     consumer.subscribe(&[topic])?;
 

@@ -5,11 +5,12 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use futures_util::StreamExt as _;
 use lapin::message::Delivery;
 use lapin::options::{BasicAckOptions, BasicConsumeOptions, BasicQosOptions, BasicRejectOptions};
 use lapin::types::{AMQPValue, FieldTable};
+use lapin::uri::AMQPUri;
 use lapin::{Acker, Connection, ConnectionProperties, Consumer};
 use tokio::select;
 use tokio::time::timeout;
@@ -19,6 +20,9 @@ use crate::workers::{Finished, Settings, Workers};
 
 const KEY_HEADER: &str = "ordering-key";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
+/// Both ends close a connection that is silent for two or three times this long. With the broker's
+/// default of 60, the messages of a consumer that is cut off would stay blocked for minutes.
+const HEARTBEAT_SECONDS: u16 = 10;
 /// AMQP's reply code for closing without an error.
 const SUCCESS: u16 = 200;
 
@@ -32,7 +36,9 @@ pub(crate) async fn consume(
     // Without a scheme, lapin's error would repeat the URL with its password.
     let has_scheme = url.starts_with("amqp://") || url.starts_with("amqps://");
     ensure!(has_scheme, "the URL of RabbitMQ must start with amqp:// or amqps://");
-    let connect = Connection::connect(url, ConnectionProperties::default());
+    let mut uri: AMQPUri = url.parse().map_err(|error| anyhow!("the URL of RabbitMQ: {error}"))?;
+    uri.query.heartbeat.get_or_insert(HEARTBEAT_SECONDS);
+    let connect = Connection::connect_uri(uri, ConnectionProperties::default());
     let connection = timeout(CONNECT_TIMEOUT, connect).await.context("RabbitMQ does not answer")?;
     let connection = connection.context("cannot connect to RabbitMQ")?;
     let channel = connection.create_channel().await?;

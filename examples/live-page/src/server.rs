@@ -6,7 +6,7 @@
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -24,6 +24,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use semaphore::{Permit, Semaphore};
 use shutdown::Shutdown;
+use socket2::{SockRef, TcpKeepalive};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::timeout;
@@ -36,6 +37,8 @@ const MAX_BUFFER_BYTES: usize = 32 << 10;
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often an idle event stream gets a keep-alive event, so that proxies do not close it.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(20);
+/// On Linux, a client that is cut off or reads nothing for this long is disconnected.
+const MAX_SILENCE: Duration = Duration::from_secs(30);
 /// File descriptors that are left for the rest of the program.
 const RESERVED_FILES: usize = 300;
 /// The limit on open files that the server asks the operating system for.
@@ -184,6 +187,8 @@ async fn serve_connection(
     app: Router,
     shutdown: Shutdown,
 ) {
+    // This fails only if the connection is already broken.
+    let _ = watch_for_silence(&stream);
     let service = service_fn(move |mut request: Request<_>| {
         request.extensions_mut().insert(connection.clone());
         app.clone().oneshot(request)
@@ -197,6 +202,17 @@ async fn serve_connection(
         http.as_mut().graceful_shutdown();
         let _ = timeout(DRAIN_TIMEOUT, http).await;
     }
+}
+
+/// Makes the connection fail if the client's machine vanishes. Otherwise an event stream would keep
+/// its permit for a quarter of an hour.
+fn watch_for_silence(connection: &TcpStream) -> io::Result<()> {
+    let socket = SockRef::from(connection);
+    #[cfg(target_os = "linux")]
+    socket.set_tcp_user_timeout(Some(MAX_SILENCE))?;
+    // An idle connection gets several probes, so that losing one does not end it.
+    let keepalive = TcpKeepalive::new().with_time(MAX_SILENCE / 2).with_interval(MAX_SILENCE / 10);
+    socket.set_tcp_keepalive(&keepalive)
 }
 
 fn event_stream(body: Body) -> Response {

@@ -1,6 +1,10 @@
 //! Messages over TCP, one line of JSON per frame.
 //!
 //! There is no authentication and no encryption: anyone who can connect can speak for any node.
+//!
+//! When the network drops packets, TCP resends them less and less often, so a connection can stay
+//! silent for minutes after the network has healed. Both ends therefore give up on it early. That
+//! takes `TCP_USER_TIMEOUT`, which macOS and Windows lack, so a [`Peer`] recovers later there.
 
 use std::io::{self, BufRead, BufReader, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -11,9 +15,13 @@ use std::time::Duration;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use socket2::{SockRef, TcpKeepalive};
 
 /// The size limit of a frame in bytes, with its newline.
 pub const MAX_FRAME: usize = 1 << 20;
+/// How long either end waits for the other's machine to acknowledge data or a probe.
+#[cfg(target_os = "linux")]
+const MAX_SILENCE: Duration = Duration::from_secs(5);
 
 /// One end of a TCP connection. Drop it after an error, because a frame may have been cut off.
 #[derive(Debug)]
@@ -29,6 +37,8 @@ impl Connection {
         let stream = TcpStream::connect_timeout(&address, timeout)?;
         stream.set_read_timeout(Some(timeout))?;
         stream.set_write_timeout(Some(timeout))?;
+        // Otherwise the kernel would go on sending a request after its caller has given up.
+        SockRef::from(&stream).set_linger(Some(Duration::ZERO))?;
         Self::new(stream)
     }
 
@@ -45,6 +55,13 @@ impl Connection {
 
     fn new(stream: TcpStream) -> io::Result<Self> {
         stream.set_nodelay(true)?;
+        let socket = SockRef::from(&stream);
+        // Only a probe can tell whether the other end of an idle connection is still there.
+        let period = Duration::from_secs(1);
+        socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(period).with_interval(period))?;
+        // A write succeeds once the kernel has the bytes. This limits how long they may be on the way.
+        #[cfg(target_os = "linux")]
+        socket.set_tcp_user_timeout(Some(MAX_SILENCE))?;
         Ok(Self(BufReader::new(stream)))
     }
 
@@ -118,14 +135,19 @@ impl<M: Serialize + Send + 'static> Peer<M> {
         let (queue, messages) = mpsc::sync_channel::<M>(64);
         thread::spawn(move || {
             let mut connection = None;
-            for message in messages {
+            for message in &messages {
                 connection = deliver(connection, address, &message).ok();
+                if connection.is_none() {
+                    // If each of these waited for its own timeout, the last would arrive very late.
+                    messages.try_iter().for_each(drop);
+                }
             }
         });
         Self(queue)
     }
 
-    /// Queues a message without blocking. It is lost if the queue is full or the connection fails.
+    /// Queues a message without blocking. It is lost if the queue is full or the connection fails,
+    /// and may be if the peer is dropped.
     pub fn send(&self, message: M) {
         let _ = self.0.try_send(message);
     }

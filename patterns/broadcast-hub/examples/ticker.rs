@@ -5,6 +5,7 @@
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::error::Error;
+use std::io;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,16 +14,21 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::sse::{Event, Sse};
 use axum::response::{Html, IntoResponse};
+use axum::serve::ListenerExt;
 use axum::{Router, routing::get};
 use broadcast_hub::{Hub, Received, Subscriber};
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
-use tokio::{net::TcpListener, signal::ctrl_c, time::interval};
+use socket2::{SockRef, TcpKeepalive};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::{signal::ctrl_c, time::interval};
 
 const USAGE: &str = "usage: ticker [serve]";
 const HISTORY_LENGTH: usize = 1_000;
 /// How many prices a connected client can fall behind before it has to reconnect.
 const HUB_CAPACITY: usize = 100;
+/// On Linux, a client that is cut off or reads nothing for this long is disconnected.
+const MAX_SILENCE: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Copy)]
 struct Price {
@@ -103,6 +109,7 @@ async fn run() -> Result<(), Box<dyn Error>> {
     let ticker = Arc::new(Ticker::new());
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let url = format!("http://{}", listener.local_addr()?);
+    let listener = listener.tap_io(|connection| _ = watch_for_silence(connection));
     let router = router(Arc::clone(&ticker));
     tokio::spawn(async { axum::serve(listener, router).await });
 
@@ -118,6 +125,17 @@ async fn run() -> Result<(), Box<dyn Error>> {
         }
     });
     Ok(ctrl_c().await?)
+}
+
+/// Makes the connection fail if the client's machine vanishes. Otherwise its subscriber stays
+/// forever while there is nothing to send, and for a quarter of an hour if there is.
+fn watch_for_silence(connection: &TcpStream) -> io::Result<()> {
+    let socket = SockRef::from(connection);
+    #[cfg(target_os = "linux")]
+    socket.set_tcp_user_timeout(Some(MAX_SILENCE))?;
+    // An idle connection gets several probes, so that losing one does not end it.
+    let keepalive = TcpKeepalive::new().with_time(MAX_SILENCE / 2).with_interval(MAX_SILENCE / 10);
+    socket.set_tcp_keepalive(&keepalive)
 }
 
 /// A client connects three times, and three prices are published each time it is away.

@@ -5,8 +5,8 @@
 //!
 //! Three rules let the transactions survive a pooler, a failover and a rolling deploy:
 //!
-//! - Nothing outlives a transaction: no setting, no prepared statement and no lock. A pooler such
-//!   as pgbouncer can therefore give every transaction a different server connection.
+//! - Behind a pooler such as pgbouncer, nothing outlives a transaction: no setting, no prepared
+//!   statement and no lock. It can therefore give every transaction a different server connection.
 //! - A connection is only reused after a commit. An error, a timeout or a cancellation closes it,
 //!   which rolls back its transaction, and the next one looks for the current primary.
 //! - Every transaction starts by checking the table's row in `format_versions`.
@@ -80,9 +80,28 @@ const FIND_UNSAFE_SETTING: &str = "
             )
         ) THEN
             'a failover would lose commits: set synchronous_standby_names and '
-            'synchronous_commit = on, or accept the risk with '
+            'synchronous_commit = on, or accept the risk by adding '
+            'options[cookbook.allow_asynchronous_standby]=on to the query of the URL. Behind '
+            'a pooler, a superuser has to run '
             'ALTER DATABASE name SET cookbook.allow_asynchronous_standby = on'
     END";
+
+/// Returns a row if the server can set `tcp_user_timeout`, which needs Linux. Any other server
+/// leaves it at 0 and logs the attempt, so this runs only once.
+const TRY_USER_TIMEOUT: &str = "
+    SELECT 1 FROM pg_settings
+    WHERE CASE WHEN name = 'tcp_user_timeout' THEN set_config(name, '10s', true) <> '0' END";
+
+/// Makes the server close an idle connection whose client has vanished, which would take hours.
+///
+/// These settings last for the session, so they must not reach the connections of a pooler. sqlx
+/// sends `extra_float_digits` when it logs in, and a pooler does not pass that on.
+const WATCH_SESSION: &str = "
+    SELECT set_config(option, value, false)
+    FROM (VALUES ('tcp_keepalives_idle', '5s'), ('tcp_keepalives_interval', '1s'),
+        ('tcp_user_timeout', '10s')) AS options (option, value)
+    WHERE (option <> 'tcp_user_timeout' OR {has_user_timeout})
+        AND (SELECT source FROM pg_settings WHERE name = 'extra_float_digits') = 'client'";
 
 /// SQLite's primary result codes for a database that another connection is using.
 const SQLITE_LOCK_CODES: [u32; 2] = [
@@ -154,6 +173,8 @@ pub struct Database {
     url: String,
     table: Table,
     is_postgres: bool,
+    /// Whether the server supports `tcp_user_timeout`.
+    has_user_timeout: bool,
     /// How long connecting, or any one statement, may take.
     timeout: Duration,
     idle: Mutex<Vec<AnyConnection>>,
@@ -188,22 +209,32 @@ impl Database {
             // This makes SQLite create the file if it is missing.
             url += "?mode=rwc";
         }
-        let database =
-            Self { url, table, is_postgres, timeout: OPEN_TIMEOUT, idle: Mutex::default() };
+        let database = Self {
+            url,
+            table,
+            is_postgres,
+            has_user_timeout: false,
+            timeout: OPEN_TIMEOUT,
+            idle: Mutex::default(),
+        };
 
         let mut transaction = database.connect().await?;
         transaction.query(&database.begin_statement(Access::Write), &[]).await?;
+        let mut has_user_timeout = false;
         if is_postgres {
             transaction.check_settings().await?;
+            has_user_timeout = !transaction.query(TRY_USER_TIMEOUT, &[]).await?.is_empty();
         }
         transaction.create_table_if_missing().await?;
         transaction.query("COMMIT", &[]).await?;
-        if !is_postgres {
+        if is_postgres {
+            transaction.watch_session(has_user_timeout).await?;
+        } else {
             with_timeout(OPEN_TIMEOUT, transaction.enable_wal()).await?;
         }
 
         let idle = Mutex::new(vec![transaction.connection]);
-        Ok(Self { timeout, idle, ..database })
+        Ok(Self { has_user_timeout, timeout, idle, ..database })
     }
 
     /// Starts a transaction, unless the table has been converted to another format since `open`.
@@ -242,7 +273,9 @@ impl Database {
     async fn connect(&self) -> Result<Transaction<'_>, Error> {
         let connection = with_timeout(self.timeout, AnyConnection::connect(&self.url)).await?;
         let mut transaction = Transaction { database: self, connection };
-        if !self.is_postgres {
+        if self.is_postgres {
+            transaction.watch_session(self.has_user_timeout).await?;
+        } else {
             transaction.query("PRAGMA synchronous = FULL", &[]).await?;
             // On macOS, an ordinary `fsync` leaves the data in the drive's cache.
             transaction.query("PRAGMA fullfsync = ON", &[]).await?;
@@ -263,11 +296,16 @@ impl Database {
         let idle_timeout = (statement_timeout / 2).max(1_000);
         // With a stricter isolation level, which may be the server's default, a statement that has
         // waited for a lock would not see what the previous holder wrote.
-        format!(
+        let mut statements = format!(
             "BEGIN ISOLATION LEVEL READ COMMITTED;
             SET LOCAL statement_timeout = {statement_timeout};
             SET LOCAL idle_in_transaction_session_timeout = {idle_timeout};"
-        )
+        );
+        // Neither timeout stops a server that is sending rows into a dead network.
+        if self.has_user_timeout {
+            statements += &format!("SET LOCAL tcp_user_timeout = {idle_timeout};");
+        }
+        statements
     }
 
     fn check_version(&self, found: Option<i64>) -> Result<(), Error> {
@@ -376,6 +414,12 @@ impl Transaction<'_> {
             return Err(io::Error::other("the server is a standby").into());
         }
         database.check_version(row.try_get("version")?)
+    }
+
+    async fn watch_session(&mut self, has_user_timeout: bool) -> Result<(), Error> {
+        let statement = WATCH_SESSION.replace("{has_user_timeout}", &has_user_timeout.to_string());
+        self.query(&statement, &[]).await?;
+        Ok(())
     }
 
     async fn check_settings(&mut self) -> Result<(), Error> {

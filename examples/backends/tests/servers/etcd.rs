@@ -3,7 +3,6 @@
 //! These are not doctests, because a doctest that passes cannot say that it was skipped.
 
 use std::env;
-use std::time::Duration;
 
 use tokio::time::timeout;
 
@@ -20,7 +19,7 @@ fn etcd_url(test: &str) -> Option<String> {
 }
 
 #[tokio::test]
-async fn only_one_of_two_callers_gets_the_lock() {
+async fn only_one_of_two_callers_gets_the_lock_and_can_renew_it() {
     let Some(etcd) = etcd_url("the lock") else { return };
     // Sixteen hexadecimal digits are valid base64.
     let key = format!("{:016x}", fastrand::u64(..));
@@ -28,8 +27,12 @@ async fn only_one_of_two_callers_gets_the_lock() {
     let race = async { tokio::try_join!(try_lock(&etcd, &key), try_lock(&etcd, &key)) };
     let (first, second) = timeout(TIMEOUT, race).await.unwrap().unwrap();
 
-    let token = first.xor(second).expect("exactly one caller should get the lock");
-    assert!(token.is_string(), "{token} is not a revision");
+    let lock = first.xor(second).expect("exactly one caller should get the lock");
+    assert!(lock.fencing_token > 0);
+
+    let renewal = reqwest::Client::new().post(format!("{etcd}/v3/lease/keepalive"));
+    let response = renewal.json(&json!({ "ID": lock.lease })).timeout(TIMEOUT).send().await;
+    assert_eq!(response.unwrap().json::<Value>().await.unwrap()["result"]["TTL"], "60");
 }
 
 #[tokio::test]

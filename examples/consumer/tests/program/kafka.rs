@@ -9,7 +9,7 @@ use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer as _};
 use rdkafka::mocking::MockCluster;
 use rdkafka::producer::{BaseRecord, DefaultProducerContext, Producer as _, ThreadedProducer};
 use rdkafka::{ClientConfig, Message as _, Offset, TopicPartitionList};
-use test_support::{Process, sleep, wait_until};
+use test_support::{Partition, Process, sleep, wait_until};
 
 use crate::guarantees::{self, GRACE, test_guarantees};
 use crate::harness::{Folder, Source};
@@ -23,6 +23,23 @@ test_guarantees!(one_partition, Some(Topic::create(Some(0)).await));
 #[tokio::test(flavor = "multi_thread")]
 async fn chaos_with_several_partitions_loses_and_reorders_nothing() {
     guarantees::chaos_loses_and_reorders_nothing(&Topic::create(None).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run by .ci/nightly partitions"]
+async fn after_a_partition_the_consumer_soon_continues() {
+    let topic = Topic::create(Some(0)).await;
+    let folder = Folder::new();
+    topic.publish("alice 1").await;
+    let _consumer = folder.start(&topic, &[]);
+    folder.wait_for("done alice 1").await;
+
+    let mut partition = Partition::start(&[topic.brokers.parse().unwrap()]).await;
+    partition.heal().await;
+    // The old producer was cut off too.
+    let topic = Topic { producer: connect_producer(&topic.brokers), ..topic };
+    topic.publish("alice 2").await;
+    partition.expect(20, "a new record is done", async || folder.count("done alice 2") > 0).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -8,8 +8,9 @@ use lapin::options::{
     QueueDeleteOptions,
 };
 use lapin::types::{AMQPValue, FieldTable};
+use lapin::uri::AMQPUri;
 use lapin::{BasicProperties, Channel, Connection, ConnectionProperties};
-use test_support::{sleep, wait_until};
+use test_support::{Partition, Proxy, sleep, wait_until};
 use tokio::runtime::Handle;
 use tokio::task::block_in_place;
 
@@ -132,6 +133,28 @@ async fn a_shutdown_acknowledges_each_message_without_waiting_for_the_slowest() 
     wait_until("bob's message is acknowledged", async || queue.undelivered().await == 0).await;
     folder.clear("hold alice 1");
     assert!(consumer.process.exit_status().success(), "the slowest command timed out first");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run by .ci/nightly partitions"]
+async fn in_a_partition_the_consumer_exits_and_a_standby_gets_its_message() {
+    let Some(queue) = Queue::create(&[]).await else { return };
+    // The broker has only one address, so a proxy provides the one that is cut off.
+    let broker: AMQPUri = env::var("AMQP_URL").unwrap().parse().unwrap();
+    let proxy = Proxy::start(broker.authority.port).await;
+    let address = format!("127.0.0.1:{}", proxy.port());
+    let folder = Folder::new();
+    folder.set("hold alice 1");
+    queue.publish("alice 1").await;
+    let consumer = folder.start(&queue, &["--amqp-url", &format!("amqp://{address}")]);
+    folder.wait_for("start alice 1").await;
+    let _standby = folder.start(&queue, &[]);
+
+    let partition = Partition::start(&[address.parse().unwrap()]).await;
+    partition.expect(50, "the standby starts", async || folder.count("start alice 1") == 2).await;
+    folder.clear("hold alice 1");
+    partition.expect(60, "the consumer exits", async || consumer.log().contains("Error")).await;
+    consumer.assert_fails_with("RabbitMQ");
 }
 
 #[test]

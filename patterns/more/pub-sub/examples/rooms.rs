@@ -3,8 +3,9 @@
 //! `cargo run -p pub-sub --example rooms` runs a demo. Add `-- serve` to keep it running at
 //! `ws://127.0.0.1:4001/NAME`.
 
-use std::env;
 use std::error::Error;
+use std::time::Duration;
+use std::{env, io};
 
 use axum::Router;
 use axum::extract::ws::{Message, WebSocket, WebSocketUpgrade};
@@ -12,14 +13,18 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use axum::serve::ListenerExt;
 use futures_util::{SinkExt, StreamExt};
 use pub_sub::{PubSub, Received, Subscriber};
-use tokio::net::TcpListener;
+use socket2::{SockRef, TcpKeepalive};
+use tokio::net::{TcpListener, TcpStream};
 use tokio::signal::ctrl_c;
 use tokio_tungstenite::connect_async;
 
 /// How many messages a client can fall behind before it misses some.
 const CAPACITY: usize = 100;
+/// On Linux, a client that is cut off or reads nothing for this long is disconnected.
+const MAX_SILENCE: Duration = Duration::from_secs(30);
 
 type Chat = PubSub<String>;
 
@@ -77,6 +82,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let port = if keep_serving { 4001 } else { 0 };
     let listener = TcpListener::bind(("127.0.0.1", port)).await?;
     let url = format!("ws://{}", listener.local_addr()?);
+    let listener = listener.tap_io(|connection| _ = watch_for_silence(connection));
     let router = Router::new().route("/{*topic}", get(join)).with_state(Chat::new(CAPACITY));
     tokio::spawn(async { axum::serve(listener, router).await });
 
@@ -85,6 +91,17 @@ async fn main() -> Result<(), Box<dyn Error>> {
     }
     println!("Serving {url}/NAME until Ctrl-C");
     Ok(ctrl_c().await?)
+}
+
+/// Makes the connection fail if the client's machine vanishes. Otherwise its subscriber stays
+/// forever while there is nothing to send, and for a quarter of an hour if there is.
+fn watch_for_silence(connection: &TcpStream) -> io::Result<()> {
+    let socket = SockRef::from(connection);
+    #[cfg(target_os = "linux")]
+    socket.set_tcp_user_timeout(Some(MAX_SILENCE))?;
+    // An idle connection gets several probes, so that losing one does not end it.
+    let keepalive = TcpKeepalive::new().with_time(MAX_SILENCE / 2).with_interval(MAX_SILENCE / 10);
+    socket.set_tcp_keepalive(&keepalive)
 }
 
 /// Alice and Bob share a room, Carol is alone in another, and the moderator reads both.

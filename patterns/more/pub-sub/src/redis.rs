@@ -8,15 +8,16 @@
 //! sequence number and a time. The number alone would not do, because a failover or a restart can
 //! set the counter back, and the same numbers are then used again.
 
-use std::mem;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
+use std::{io, mem};
 
 use futures_util::StreamExt as _;
 use parking_lot::Mutex;
 use redis::aio::{self, ConnectionManager, ConnectionManagerConfig};
-use redis::{Client, ConnectionAddr, ErrorKind, RedisError, Script};
+use redis::io::tcp::TcpSettings;
+use redis::{Client, ConnectionAddr, ErrorKind, IntoConnectionInfo as _, RedisError, Script};
 use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::json;
@@ -168,7 +169,8 @@ impl<T: Serialize + DeserializeOwned + Send + Sync + 'static> PubSub<T> {
     ///
     /// # Errors
     ///
-    /// If Redis fails or does not respond in time. The message may have been published anyway.
+    /// If Redis fails or does not respond in time. The message may be published anyway, and if
+    /// Redis has already received it, even after later ones.
     ///
     /// # Panics
     ///
@@ -306,8 +308,7 @@ impl<T: DeserializeOwned> Listener<T> {
         loop {
             sleep(RECONNECT_DELAY).await;
 
-            let attempt = timeout(TIMEOUT, subscribe(&self.client, &self.name)).await;
-            if let Ok(Ok(subscription)) = attempt {
+            if let Ok(subscription) = subscribe(&self.client, &self.name).await {
                 return subscription;
             }
         }
@@ -343,9 +344,12 @@ fn sequence_number(id: &str) -> u64 {
 }
 
 async fn subscribe(client: &Client, name: &str) -> Result<aio::PubSub, RedisError> {
-    let mut subscription = client.get_async_pubsub().await?;
-    subscription.subscribe(name).await?;
-    Ok(subscription)
+    let attempt = async {
+        let mut subscription = client.get_async_pubsub().await?;
+        subscription.subscribe(name).await?;
+        Ok(subscription)
+    };
+    timeout(TIMEOUT, attempt).await.map_err(io::Error::from)?
 }
 
 /// Discards the messages up to and including the one with the given ID.
@@ -376,7 +380,14 @@ fn config() -> ConnectionManagerConfig {
 
 /// Parses the URL, without connecting.
 fn new_client(url: &str) -> Result<Client, RedisError> {
-    let client = Client::open(url)?;
+    // The kernel keeps resending what is left in a connection, even after we have closed it. A
+    // message that has timed out could then arrive a minute later, after newer ones.
+    let tcp = TcpSettings::default().set_linger_time(Duration::ZERO);
+    // Concurrent calls to `publish` can keep that connection open for a while.
+    #[cfg(target_os = "linux")]
+    let tcp = tcp.set_user_timeout(TIMEOUT);
+
+    let client = Client::open(url.into_connection_info()?.set_tcp_settings(tcp))?;
     if let ConnectionAddr::TcpTls { .. } = client.get_connection_info().addr() {
         // Without an explicit provider, rustls panics if the program also links the one from `ring`.
         // This has no effect if the program has already installed one.

@@ -33,7 +33,7 @@ async fn handle(request: Value) -> Value {
 
 async fn accept_connections(listener: TcpListener) {
     while let Ok((connection, peer)) = listener.accept().await {
-        // Across machines, both ends also need keepalive, as the recipe's page shows.
+        // Across machines, both ends need the other socket options on the recipe's page too.
         let _ = connection.set_nodelay(true);
         tokio::spawn(async move {
             if let Err(error) = serve(connection, Duration::from_secs(5), handle).await {

@@ -49,7 +49,7 @@ enum State {
 type ReplySender = oneshot::Sender<Result<Value, CallError>>;
 
 impl Client {
-    /// Creates a client that uses `connection`. For TCP, enable `TCP_NODELAY` and keepalive first.
+    /// Creates a client that uses `connection`. For TCP, first set the options on the recipe's page.
     ///
     /// # Panics
     ///

@@ -25,7 +25,7 @@ const MAX_CONCURRENT_REQUESTS: usize = 100;
 /// or is cancelled because it has run for `handler_timeout`, only that request fails.
 ///
 /// A handler that hangs counts toward the 100 until it times out, so `handler_timeout` should be no
-/// longer than the callers wait. On a TCP connection, enable `TCP_NODELAY` and keepalive first.
+/// longer than the callers wait. On a TCP connection, first set the options on the recipe's page.
 ///
 /// The handler can borrow state, as in `|request| handle(&state, request)`. An `async move` closure
 /// that owns state is not accepted; write `move |request| handle(state.clone(), request)` instead.

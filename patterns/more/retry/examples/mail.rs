@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use std::io;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use lettre::transport::smtp::{self, response::Response};
 use lettre::{AsyncSmtpTransport, AsyncTransport, Message, Tokio1Executor};
@@ -19,18 +20,22 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Mutex as AsyncMutex, mpsc, oneshot};
 use tokio::task::JoinSet;
+use tokio::time::timeout;
 
 type Mailer = AsyncSmtpTransport<Tokio1Executor>;
+type Outcome = Result<Response, Box<dyn Error + Send + Sync>>;
 
 const EMAILS: usize = 40;
 const WORKERS: usize = 4;
 /// Limits the emails that are queued, being sent or backing off, however long the mailing list is.
 const MAX_UNFINISHED: usize = 16;
+/// The mailer's own timeout covers only connecting, so a server that vanishes would block a worker.
+const SEND_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Asks a worker to send an email once.
 struct Attempt {
     email: Message,
-    reply: oneshot::Sender<Result<Response, smtp::Error>>,
+    reply: oneshot::Sender<Outcome>,
 }
 
 #[tokio::main(flavor = "current_thread")]
@@ -70,11 +75,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
 }
 
 /// Queues an email, and queues it again after each temporary error.
-async fn deliver(
-    queue: mpsc::Sender<Attempt>,
-    retry: Retry,
-    email: Message,
-) -> Result<Response, smtp::Error> {
+async fn deliver(queue: mpsc::Sender<Attempt>, retry: Retry, email: Message) -> Outcome {
     let attempt = || async {
         let (reply, result) = oneshot::channel();
         queue.send(Attempt { email: email.clone(), reply }).await.expect("the workers are running");
@@ -97,7 +98,10 @@ async fn work(
         attempts += 1;
 
         let recipient = email.envelope().to()[0].clone();
-        let result = mailer.send(email).await;
+        let result: Outcome = match timeout(SEND_TIMEOUT, mailer.send(email)).await {
+            Ok(result) => result.map_err(Into::into),
+            Err(elapsed) => Err(elapsed.into()),
+        };
         match &result {
             Ok(_) => println!("worker {number}, {recipient}: delivered"),
             Err(error) => println!("worker {number}, {recipient}: {error}"),
@@ -107,9 +111,9 @@ async fn work(
 }
 
 /// Retries every error except a permanent one, which SMTP reports with a 5xx code.
-fn classify(result: &Result<Response, smtp::Error>) -> Next {
+fn classify(result: &Outcome) -> Next {
     match result {
-        Err(error) if !error.is_permanent() => Next::Retry,
+        Err(error) if !error.downcast_ref().is_some_and(smtp::Error::is_permanent) => Next::Retry,
         _ => Next::Return,
     }
 }

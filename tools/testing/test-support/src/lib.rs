@@ -1,5 +1,5 @@
 //! Helpers for tests that inject faults: servers that crash or fail over, connections that hang,
-//! and processes that are killed, paused or given a wrong clock.
+//! packets that are dropped, and processes that are killed, paused or given a wrong clock.
 //!
 //! The servers are Debian's packages. Each runs in a temporary folder on a free port, and is
 //! stopped on drop. A helper panics if it fails. Those that return an `Option` instead call
@@ -7,6 +7,7 @@
 
 #[cfg(feature = "browser")]
 pub mod browser;
+mod partition;
 mod pgbouncer;
 mod postgres;
 mod process;
@@ -16,6 +17,7 @@ mod server;
 #[cfg(feature = "sql")]
 pub mod sql;
 
+pub use partition::Partition;
 pub use pgbouncer::PgBouncer;
 pub use postgres::{Postgres, ReplicatedPostgres, Replication, postgres_url};
 pub use process::{ClockShift, Process, report};

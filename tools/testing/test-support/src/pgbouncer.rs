@@ -20,7 +20,7 @@ impl PgBouncer {
         let port = free_port();
         let settings = format!(
             "[databases]\n\
-             * = host=127.0.0.1 port={server_port} user=root\n\
+             * = host=127.0.0.1 port={server_port} user=root timezone=UTC\n\
              [pgbouncer]\n\
              listen_addr = 127.0.0.1\n\
              listen_port = {port}\n\
@@ -31,7 +31,10 @@ impl PgBouncer {
              max_client_conn = 500\n\
              server_round_robin = 1\n\
              server_login_retry = 1\n\
-             ignore_startup_parameters = extra_float_digits\n"
+             ignore_startup_parameters = extra_float_digits\n\
+             tcp_keepidle = 10\n\
+             tcp_keepintvl = 2\n\
+             tcp_user_timeout = 20000\n"
         );
         let file = folder.path().join("pgbouncer.ini");
         fs::write(&file, settings).unwrap();
@@ -45,7 +48,12 @@ impl PgBouncer {
 
     /// Returns the URL that reaches the server through the pooler.
     pub fn url(&self) -> String {
-        postgres_url(self.server.port)
+        postgres_url(self.port())
+    }
+
+    /// Returns the port that the pooler listens on.
+    pub fn port(&self) -> u16 {
+        self.server.port
     }
 
     /// Kills the pooler with `SIGKILL`, and waits until a new one accepts connections.

@@ -67,6 +67,11 @@ impl Postgres {
         self.server.port
     }
 
+    /// Returns what the server has logged since it was first started.
+    pub fn log(&self) -> String {
+        fs::read_to_string(self.server.folder().join("log")).unwrap()
+    }
+
     /// Runs SQL on a new connection, and returns the rows as lines.
     ///
     /// # Panics

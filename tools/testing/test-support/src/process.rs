@@ -110,6 +110,11 @@ impl Process {
         poll(|| self.child.try_wait().unwrap()).expect("the process did not exit")
     }
 
+    /// Returns whether the process has exited.
+    pub fn has_exited(&mut self) -> bool {
+        self.child.try_wait().unwrap().is_some()
+    }
+
     /// Waits for the next line of output. Returns `None` once the process has exited.
     pub async fn next_line(&mut self) -> Option<String> {
         timeout(HANG_TIMEOUT, self.lines.recv()).await.expect("the process hangs")

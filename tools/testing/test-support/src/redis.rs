@@ -47,6 +47,11 @@ impl Redis {
         format!("{scheme}://127.0.0.1:{}", self.server.port)
     }
 
+    /// Returns the port that the server listens on.
+    pub fn port(&self) -> u16 {
+        self.server.port
+    }
+
     /// Returns the path of the root certificate that clients have to trust, if TLS is required.
     pub fn root_certificate(&self) -> Option<PathBuf> {
         self.root_certificate.clone()

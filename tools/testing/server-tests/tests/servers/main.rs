@@ -8,12 +8,18 @@
 // Helpers that several recipes use.
 mod chaos;
 mod redis_checker;
+/// Code from the pages, which `build.rs` extracts.
+#[allow(unused, unreachable_pub, clippy::pedantic, clippy::disallowed_methods)]
+mod pages {
+    include!(concat!(env!("OUT_DIR"), "/pages.rs"));
+}
 
 mod event_log {
     mod cancellation;
     mod chaos;
 }
 mod job_queue;
+mod partitions;
 mod pool;
 mod pub_sub {
     mod cancellation;
@@ -23,4 +29,5 @@ mod rate_limiter {
     mod cancellation;
     mod chaos;
 }
+mod snippets;
 mod two_phase_commit;

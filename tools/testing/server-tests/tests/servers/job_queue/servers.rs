@@ -263,6 +263,10 @@ async fn a_reader_is_told_when_a_failover_has_lost_its_events() {
     let mut servers = ReplicatedPostgres::start(Replication::Asynchronous).await;
     let url = servers.url();
     assert_each_refuses_to_open(&url, "synchronous_standby_names").await;
+    // The error names two ways to accept the risk, and the first needs no superuser.
+    servers.primary.sql("CREATE ROLE app LOGIN; GRANT CREATE ON SCHEMA public TO app").await;
+    let accepted = format!("{url}?options[cookbook.allow_asynchronous_standby]=on");
+    Lease::open(&accepted.replace("root@", "app@"), "report", SECOND).await.unwrap();
     execute(&url, "ALTER DATABASE postgres SET cookbook.allow_asynchronous_standby = on").await;
 
     // The standby gets the first event and misses the next 50, which a reader has already seen.
