@@ -10,7 +10,7 @@ use std::{env, fs};
 use crate::server::run;
 use crate::{sleep, wait_until};
 
-/// Drops the packets of all connections to some addresses.
+/// Discards the packets of all connections to some addresses, until it heals or is dropped.
 ///
 /// `PARTITION_DROPS` selects the direction, and `PARTITION_SECONDS` the duration.
 #[derive(Debug)]
@@ -113,6 +113,13 @@ impl Partition {
     async fn drop_packets(&self, matches: &[String]) {
         let rule = |packets| format!("add rule {} drops {packets} drop;", self.table);
         nft(&matches.iter().map(rule).collect::<String>()).await;
+    }
+}
+
+impl Drop for Partition {
+    fn drop(&mut self) {
+        // A later test may use the same port. This fails if the partition has already healed.
+        let _ = Command::new("nft").args(["delete", "table", &self.table]).output();
     }
 }
 
