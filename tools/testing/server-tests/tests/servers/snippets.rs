@@ -1,12 +1,14 @@
 //! Runs the semaphore and the RW lock of `docs/backends.md` on the server at `POSTGRES_URL`.
 
-use std::cell::Cell;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 
-use futures_util::future::{join_all, try_join_all};
+use futures_util::future::try_join_all;
 use sqlx::{query, query_scalar};
 use test_support::sql::{execute, on_postgres};
 use test_support::{sleep, wait_until};
 use tokio::sync::Barrier;
+use tokio::task::JoinSet;
 
 use crate::chaos::SECOND;
 use crate::pages::rw_lock::{READ, WRITE, with_lock};
@@ -15,17 +17,22 @@ use crate::pages::semaphore::with_permit;
 #[tokio::test]
 async fn three_leases_admit_three_of_six_callers_at_a_time() {
     on_postgres("the semaphore", async |url| {
-        let running = Cell::new(0);
-        let most = Cell::new(0);
+        static RUNNING: AtomicU32 = AtomicU32::new(0);
+        static MOST: AtomicU32 = AtomicU32::new(0);
         let work = async || {
-            running.update(|count| count + 1);
-            most.update(|most| running.get().max(most));
-            wait_until("all permits have been in use", async || most.get() >= 3).await;
+            let running = RUNNING.fetch_add(1, SeqCst) + 1;
+            MOST.fetch_max(running, SeqCst);
+            wait_until("all permits have been in use", async || MOST.load(SeqCst) >= 3).await;
             sleep(SECOND).await;
-            running.update(|count| count - 1);
+            RUNNING.fetch_sub(1, SeqCst);
         };
-        try_join_all((0..6).map(|_| with_permit(&url, work()))).await.unwrap();
-        assert_eq!(most.get(), 3);
+        let mut callers = JoinSet::new();
+        for _ in 0..6 {
+            let url = url.clone();
+            callers.spawn(async move { with_permit(&url, work()).await.unwrap() });
+        }
+        callers.join_all().await;
+        assert_eq!(MOST.load(SeqCst), 3);
     })
     .await;
 }
@@ -56,16 +63,20 @@ async fn an_advisory_lock_admits_all_readers_or_one_writer() {
         let readers = try_join_all((0..6).map(|_| read_twice()));
         tokio::try_join!(writers, readers).unwrap();
 
-        let all_inside = Barrier::new(3);
-        let meet = || {
-            with_lock(&url, READ, async |database| {
-                all_inside.wait().await;
-                read().fetch_one(database).await
-            })
-        };
-        for count in join_all([meet(), meet(), meet()]).await {
-            assert_eq!(count.unwrap(), 6);
+        let all_inside = Arc::new(Barrier::new(3));
+        let mut readers = JoinSet::new();
+        for _ in 0..3 {
+            let url = url.clone();
+            let all_inside = Arc::clone(&all_inside);
+            readers.spawn(async move {
+                let count = with_lock(&url, READ, async |database| {
+                    all_inside.wait().await;
+                    read().fetch_one(database).await
+                });
+                count.await.unwrap()
+            });
         }
+        assert_eq!(readers.join_all().await, [6; 3]);
     })
     .await;
 }
