@@ -81,7 +81,7 @@ impl Cluster {
         // The node may send until it has stopped, so it must be dropped outside the lock.
         let Some(node) = self.running.write().unwrap().remove(&id) else { return };
         // Only dropping the last reference stops the node, and a client may still hold another.
-        wait_until(|| Arc::strong_count(&node) == 1);
+        wait_until("the clients have left the node", || Arc::strong_count(&node) == 1);
     }
 
     /// Returns `None` if the node is stopped.
@@ -110,7 +110,8 @@ impl Cluster {
     /// Waits until a node has applied `last`, and returns all the commands that it has applied.
     pub(super) fn applied_through(&self, id: NodeId, last: u32) -> Vec<u32> {
         let applied = &self.applied[index_of(id)];
-        self.with_no_ops(|| wait_until(|| applied.lock().unwrap().last() == Some(&last)));
+        let has_applied = || applied.lock().unwrap().last() == Some(&last);
+        self.with_no_ops(|| wait_until("every node applies a committed command", has_applied));
         applied.lock().unwrap().clone()
     }
 
@@ -146,11 +147,12 @@ fn index_of(id: NodeId) -> usize {
     id as usize - 1
 }
 
-/// Polls `condition` until it is true, and panics after [`TIMEOUT`].
-pub(super) fn wait_until(mut condition: impl FnMut() -> bool) {
+/// Polls `condition` until it is true, and panics after [`TIMEOUT`] with what was `expected`.
+#[track_caller]
+pub(super) fn wait_until(expected: &str, mut condition: impl FnMut() -> bool) {
     let start = Instant::now();
     while !condition() {
-        assert!(start.elapsed() < TIMEOUT, "timed out");
+        assert!(start.elapsed() < TIMEOUT, "timed out while waiting until {expected}");
         thread::yield_now();
     }
 }

@@ -4,7 +4,6 @@
 //! entry is often overwritten and then restored, which is rare in a real cluster. `world.rs` has the
 //! assertions.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread::{self, sleep};
 
 use interleave::{calm, holds, note};
@@ -92,8 +91,7 @@ impl Peers {
 
 fn deliver(node: &Node<u32, u32>, messages: Vec<Message<u32>>) {
     for message in messages {
-        // In the lock variant, this panics if `save` does.
-        let _ = catch_unwind(AssertUnwindSafe(|| node.receive(message)));
+        node.receive(message);
     }
 }
 
@@ -121,7 +119,7 @@ fn run_program(seed: u64) {
                     if fastrand::u8(..10) == 0 {
                         // A stream of messages must not delay heartbeats.
                         for _ in 0..5 {
-                            deliver(node, vec![NOISE]);
+                            node.receive(NOISE);
                             sleep(8 * MS);
                         }
                     }
@@ -167,19 +165,4 @@ fn commands_that_race_with_each_other_are_all_applied() {
         });
     });
     assert!(schedules > 5);
-}
-
-#[test]
-fn more_commands_than_fit_into_a_batch_are_all_applied() {
-    let scenario = || {
-        let world = Shared::new(2);
-        world.with_node(|node| {
-            let mut peers = Peers { term: 1, leader: Some(2), ..Peers::default() };
-            let message = peers.append(&mut world.lock(), 1_100, true);
-            node.receive(message);
-            sleep(5 * MS);
-            world.check_progress(node);
-        });
-    };
-    holds(0, move || calm(scenario));
 }

@@ -7,7 +7,7 @@
 extern crate std as real_std;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::panic::{self, AssertUnwindSafe};
+use std::panic;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -210,26 +210,24 @@ impl Shared {
         world.run.waiting.insert(command, term);
         let limit = if world.run.is_stopped { Duration::ZERO } else { timeout };
         drop(world);
-        let result = panic::catch_unwind(AssertUnwindSafe(|| node.propose(command, timeout)));
+        let result = node.propose(command, timeout);
 
         let mut world = self.lock();
         world.run.waiting.remove(&command);
-        let saves = MS * if HAS_MANY_THREADS { 20 } else { 0 };
-        assert!(start.elapsed().saturating_sub(saves) <= limit, "{command} is answered late");
+        assert!(start.elapsed() <= limit, "{command} is answered late");
         let is_in = |log: &Vec<Entry<u32>>| log.iter().any(|entry| entry.command == command);
         match result {
-            Ok(Ok(result)) => assert!(result == command && world.run.applied.contains(&command)),
-            Ok(Err(ProposeError::NotLeader { .. })) => {
+            Ok(result) => assert!(result == command && world.run.applied.contains(&command)),
+            Err(ProposeError::NotLeader { .. }) => {
                 assert!(!world.possible_logs.iter().any(is_in), "{command} may still be applied");
                 world.refused.insert(command);
             }
-            Ok(Err(ProposeError::Unknown)) => {
+            Err(ProposeError::Unknown) => {
                 let elections = world.run.leaders.values().filter(|&&id| id == 1).count();
                 let is_displaced = elections > 1 && !is_in(&world.log);
                 let has_reason = start.elapsed() >= timeout || is_displaced || world.run.has_failed;
                 assert!(has_reason, "{command} is given up too early");
             }
-            Err(_) => assert!(world.run.has_failed, "`propose` has panicked"),
         }
     }
 
