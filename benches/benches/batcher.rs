@@ -20,17 +20,17 @@ type Batches = BoxStream<'static, Vec<u64>>;
 
 fn main() {
     let mut run = Run::start("batcher", "item");
-    run.group("alone", ALONE, alone);
+    run.group("uncontended", UNCONTENDED, uncontended);
     run.sweep("contended", CONTENDED, WORK, contended);
     run.finish();
 }
 
-const ALONE: &str = "One task adds items, and another takes them in batches of 100.";
+const UNCONTENDED: &str = "One task adds items, and another takes them in batches of 100.";
 
-fn alone(group: &mut Group<'_>) {
-    group.bench_with_input("channel", &Load::ALONE, add_items::<channel::Batcher<_>>);
-    group.bench_with_input("lock", &Load::ALONE, add_items::<lock::Batcher<_>>);
-    group.bench_with_input("tokio-stream", &Load::ALONE, add_items::<mpsc::Sender<_>>);
+fn uncontended(group: &mut Group<'_>) {
+    group.bench_with_input("channel", &Load::UNCONTENDED, add_items::<channel::Batcher<_>>);
+    group.bench_with_input("lock", &Load::UNCONTENDED, add_items::<lock::Batcher<_>>);
+    group.bench_with_input("tokio-stream", &Load::UNCONTENDED, add_items::<mpsc::Sender<_>>);
 }
 
 const CONTENDED: &str =

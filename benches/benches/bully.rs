@@ -13,15 +13,15 @@ use crate::election::{NODES, Network, Node, in_real_time, without_waiting};
 
 fn main() {
     let mut run = Run::start("bully", "election").for_slow_calls();
-    run.group("alone", ALONE, alone);
+    run.group("uncontended", UNCONTENDED, uncontended);
     run.group("contended", CONTENDED, contended);
     run.finish();
 }
 
-const ALONE: &str =
+const UNCONTENDED: &str =
     "Five nodes on one thread lose their leader, on a clock that skips all waiting.";
 
-fn alone(group: &mut Group<'_>) {
+fn uncontended(group: &mut Group<'_>) {
     group.bench_function("channel", without_waiting::<channel::Node>);
     group.bench_function("lock", without_waiting::<lock::Node>);
 }

@@ -31,7 +31,8 @@ const COUNTER: &str = "Threads add one to a counter, and get its new value back.
 
 fn counter(group: &mut Group<'_>, threads: f64) {
     let id = |name| BenchmarkId::new(name, threads);
-    let mix = Mix { load: Load { callers: threads as usize, ..Load::ALONE }, calls_per_write: 1 };
+    let mix =
+        Mix { load: Load { callers: threads as usize, ..Load::UNCONTENDED }, calls_per_write: 1 };
     group.bench_with_input(id("atomic"), &mix, on_threads::<AtomicU64>);
     group.bench_with_input(id("Mutex"), &mix, on_threads::<Mutex<_>>);
     group.bench_with_input(id("owner"), &mix, on_threads::<Owner>);
@@ -46,7 +47,7 @@ fn updates(group: &mut Group<'_>, micros: f64) {
     group.bench_with_input(id("owner"), &mix, on_threads::<Owner>);
 }
 
-const READS: &str = "Four threads per core, up to 32, read or update the state for 0.1 us.";
+const READS: &str = "Four threads per core, up to 32, read or update the state for 0.1 µs.";
 
 fn reads(group: &mut Group<'_>, percent: f64) {
     let id = |name| BenchmarkId::new(name, percent);

@@ -154,11 +154,11 @@ mod tests {
 
     /// Saves a result as criterion does.
     fn save(folder: &Path, contender: &str, modified: SystemTime) {
-        let folder = folder.join("alone").join(contender).join("new");
+        let folder = folder.join("uncontended").join(contender).join("new");
         fs::create_dir_all(&folder).unwrap();
         let estimates = json!({"mean": {"point_estimate": 2}});
         fs::write(folder.join("estimates.json"), estimates.to_string()).unwrap();
-        let id = json!({"group_id": "alone", "function_id": contender});
+        let id = json!({"group_id": "uncontended", "function_id": contender});
         let file = File::create(folder.join("benchmark.json")).unwrap();
         serde_json::to_writer(&file, &id).unwrap();
         file.set_modified(modified).unwrap();
@@ -175,7 +175,7 @@ mod tests {
         save(folder.path(), "lock", SystemTime::now());
         save(folder.path(), "tokio", SystemTime::now());
 
-        let row = snapshot.new_row("alone", None).unwrap();
+        let row = snapshot.new_row("uncontended", None).unwrap();
         assert_eq!(row.times.keys().collect::<Vec<_>>(), ["lock", "tokio"]);
     }
 

@@ -58,7 +58,7 @@ pub(crate) struct Answer {
 impl Load {
     /// Offers this load to a server. Every request that was sent is answered when this returns.
     pub(crate) fn offer(self, address: SocketAddr) -> Vec<Call> {
-        // By default, Linux lets a timeout expire 50 us late.
+        // By default, Linux lets a timeout expire 50 µs late.
         #[cfg(target_os = "linux")]
         rustix::thread::set_current_timer_slack(std::num::NonZero::new(1)).expect("it is allowed");
 

@@ -14,7 +14,8 @@ const CURVES_HEIGHT: f64 = 200.0;
 ///
 /// Returns `None` if the group has only one row.
 pub(crate) fn curves(table: &Table) -> Option<String> {
-    let Table { target, group, unit: Some(unit), rows, .. } = table else { return None };
+    let Table { target, group, rows, .. } = table;
+    let parameter = table.parameter()?;
     let values: Vec<_> = rows.iter().filter_map(|row| row.value).collect();
     let [lowest, .., highest] = values[..] else { return None };
     let contenders = table.contenders();
@@ -24,7 +25,7 @@ pub(crate) fn curves(table: &Table) -> Option<String> {
     let bottom = top + CURVES_HEIGHT;
     let rates: Vec<_> = contenders.iter().copied().flat_map(rates_of).collect();
     let y = axis_around(&rates, bottom, top);
-    let x = Axis { lowest, highest, start: 56.0, end: WIDTH - 16.0 };
+    let x = Axis { lowest, highest, start: 56.0, end: WIDTH - 24.0 };
 
     let measure = format!("{} (log scale)", table.measure());
     let mut svg = text(MARGIN, top - 12.0, "start", "cb-ink", &measure);
@@ -35,9 +36,9 @@ pub(crate) fn curves(table: &Table) -> Option<String> {
     }
     for &value in &values {
         svg += &vertical_line(x.at(value), top, bottom, GRID);
-        svg += &text(x.at(value), bottom + 16.0, "middle", "cb-soft", &value.to_string());
+        svg += &text(x.at(value), bottom + 16.0, "middle", "cb-soft", &table.label(value));
     }
-    svg += &text(x.start.midpoint(x.end), bottom + 33.0, "middle", "cb-ink", unit);
+    svg += &text(x.start.midpoint(x.end), bottom + 33.0, "middle", "cb-ink", parameter);
 
     for (index, name) in contenders.into_iter().enumerate() {
         let stroke = stroke(name, index);

@@ -21,8 +21,8 @@ const PANEL_HEIGHT: f64 = PANEL_HEADING + PLOT_HEIGHT + 18.0;
 
 /// The labels of the latency axis, in nanoseconds.
 const LATENCIES: [(f64, &str); 6] = [
-    (1e4, "10 us"),
-    (1e5, "100 us"),
+    (1e4, "10 µs"),
+    (1e5, "100 µs"),
     (1e6, "1 ms"),
     (1e7, "10 ms"),
     (1e8, "100 ms"),
@@ -193,7 +193,7 @@ fn offered(load: &[&Step]) -> f64 {
 }
 
 fn section_name(microseconds: u64) -> String {
-    if microseconds == 0 { "one lookup".to_owned() } else { format!("{microseconds} us") }
+    if microseconds == 0 { "one lookup".to_owned() } else { format!("{microseconds} µs") }
 }
 
 fn format_rate(rate: f64) -> String {
