@@ -11,3 +11,7 @@ include!(env!("PROJECT_VARIANT"));
 
 #[path = "../../../patterns/pipeline/tests/schedules/guarantees.rs"]
 mod guarantees;
+#[path = "../../../patterns/pipeline/tests/contract/unscoped.rs"]
+mod unscoped;
+
+use unscoped::stage;

@@ -4,7 +4,7 @@
 //! a test gives them a clone of an `Arc` and watches the reference count. Items panic with
 //! `resume_unwind`, which prints no message.
 //!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
+//! `main.rs` compiles this file for the plain and the scoped functions of each variant.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
@@ -12,7 +12,8 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Barrier};
 use std::{iter, thread};
 
-use super::variant::{Limits, map, stage};
+use super::variant::Limits;
+use super::{map, stage};
 use crate::{wait_until_unique, with_timeout};
 
 /// An item or a result. The error is the number that failed.
@@ -35,11 +36,13 @@ fn wait_until(condition: impl Fn() -> bool) {
 
 #[test]
 fn the_results_are_those_of_a_plain_loop() {
-    with_timeout(|| {
+    with_timeout(|scope| {
         for (workers, capacity) in [(1, 1), (1, 64), (4, 1), (4, 64)] {
             let input = (0..1_000).map(Number::Ok);
-            let doubled = stage(input, Limits { workers, capacity }, |number| Ok(number * 2));
-            let results = stage(doubled, Limits { workers, capacity }, |number| Ok(number + 1));
+            let doubled =
+                stage(scope, input, Limits { workers, capacity }, |number| Ok(number * 2));
+            let results =
+                stage(scope, doubled, Limits { workers, capacity }, |number| Ok(number + 1));
             assert!(results.eq((0..1_000).map(|number| Ok(number * 2 + 1))));
         }
     });
@@ -47,20 +50,20 @@ fn the_results_are_those_of_a_plain_loop() {
 
 #[test]
 fn map_takes_and_returns_plain_items() {
-    with_timeout(|| {
+    with_timeout(|scope| {
         let limits = Limits { workers: 4, capacity: 4 };
-        let doubled = map(0..100, limits, |number| number * 2);
-        let results = map(doubled, limits, |number| number + 1);
+        let doubled = map(scope, 0..100, limits, |number| number * 2);
+        let results = map(scope, doubled, limits, |number| number + 1);
         assert!(results.eq((0..100).map(|number| number * 2 + 1)));
     });
 }
 
 #[test]
 fn a_slow_item_keeps_its_position_while_other_workers_continue() {
-    with_timeout(|| {
+    with_timeout(|scope| {
         let barrier = Barrier::new(2);
         let limits = Limits { workers: 2, capacity: 8 };
-        let results = stage((0..10).map(Number::Ok), limits, move |number| {
+        let results = stage(scope, (0..10).map(Number::Ok), limits, move |number| {
             // Item 0 cannot finish until the other worker has finished items 1 to 3.
             if number == 0 || number == 4 {
                 barrier.wait();
@@ -73,7 +76,7 @@ fn a_slow_item_keeps_its_position_while_other_workers_continue() {
 
 #[test]
 fn stages_run_at_the_same_time() {
-    with_timeout(|| {
+    with_timeout(|scope| {
         let barrier = Arc::new(Barrier::new(2));
         let meet_at = |item| {
             let barrier = Arc::clone(&barrier);
@@ -87,19 +90,20 @@ fn stages_run_at_the_same_time() {
 
         // The barrier only opens if the first stage works on item 1 while the second works on item
         // 0.
-        let first = stage((0..2).map(Number::Ok), Limits { workers: 1, capacity: 1 }, meet_at(1));
-        let second = stage(first, Limits { workers: 1, capacity: 1 }, meet_at(0));
+        let first =
+            stage(scope, (0..2).map(Number::Ok), Limits { workers: 1, capacity: 1 }, meet_at(1));
+        let second = stage(scope, first, Limits { workers: 1, capacity: 1 }, meet_at(0));
         assert_eq!(second.count(), 2);
     });
 }
 
 #[test]
 fn results_are_delivered_while_the_input_is_blocked() {
-    with_timeout(|| {
+    with_timeout(|scope| {
         for workers in [1, 3] {
             let (requests, input) = sync_channel::<Number>(1);
-            let first = stage(input, Limits { workers, capacity: 64 }, Ok);
-            let mut results = stage(first, Limits { workers, capacity: 64 }, Ok);
+            let first = stage(scope, input, Limits { workers, capacity: 64 }, Ok);
+            let mut results = stage(scope, first, Limits { workers, capacity: 64 }, Ok);
 
             for number in 0..20 {
                 requests.send(Ok(number)).unwrap();
@@ -111,12 +115,12 @@ fn results_are_delivered_while_the_input_is_blocked() {
 
 #[test]
 fn a_stage_holds_at_most_workers_plus_capacity_items() {
-    with_timeout(|| {
+    with_timeout(|scope| {
         for (workers, capacity) in [(1, 1), (1, 8), (3, 1), (3, 8)] {
             let taken = Arc::new(AtomicUsize::new(0));
             let counter = Arc::clone(&taken);
             let input = iter::repeat_with(move || Number::Ok(counter.fetch_add(1, SeqCst)));
-            let mut results = stage(input, Limits { workers, capacity }, Ok);
+            let mut results = stage(scope, input, Limits { workers, capacity }, Ok);
 
             for read in 0..50 {
                 // The stage reads ahead without being asked, but not too far.
@@ -130,14 +134,14 @@ fn a_stage_holds_at_most_workers_plus_capacity_items() {
 
 #[test]
 fn the_default_capacity_keeps_every_worker_busy_behind_a_slow_item() {
-    with_timeout(|| {
+    with_timeout(|scope| {
         let default = Limits::default();
         assert_eq!(default.capacity, Limits::with_workers(default.workers).capacity);
 
         // The first item takes as long as almost eight items on each of the other workers.
         let last = 8 * 64 - 1;
         let barrier = Barrier::new(2);
-        let results = map(0..=last, Limits::with_workers(64), move |number| {
+        let results = map(scope, 0..=last, Limits::with_workers(64), move |number| {
             if number == 0 || number == last {
                 barrier.wait();
             }
@@ -149,12 +153,12 @@ fn the_default_capacity_keeps_every_worker_busy_behind_a_slow_item() {
 
 #[test]
 fn the_first_error_is_the_last_result_and_stops_every_stage() {
-    with_timeout(|| {
+    with_timeout(|scope| {
         for workers in [1, 3] {
             let alive = Arc::new(());
             let fail_at_50 = |number| if number == 50 { Err(number) } else { Ok(number) };
-            let first = stage(numbers(&alive), Limits { workers, capacity: 8 }, Ok);
-            let mut results = stage(first, Limits { workers, capacity: 8 }, fail_at_50);
+            let first = stage(scope, numbers(&alive), Limits { workers, capacity: 8 }, Ok);
+            let mut results = stage(scope, first, Limits { workers, capacity: 8 }, fail_at_50);
 
             assert!(results.by_ref().take(50).eq((0..50).map(Ok)));
             assert_eq!(results.next(), Some(Err(50)));
@@ -173,24 +177,21 @@ fn a_panic_resumes_at_its_position_and_stops_every_stage() {
         number
     }
 
-    with_timeout(|| {
-        for workers in [1, 3] {
+    with_timeout(|scope| {
+        for (workers, in_input) in [(1, false), (1, true), (3, false), (3, true)] {
             let alive = Arc::new(());
-
-            // One stage panics in its work, and the other in its input.
             let limits = Limits { workers, capacity: 8 };
-            let in_work = stage(numbers(&alive), limits, |number| Ok(panic_at_50(number)));
-            let input = numbers(&alive).map(|number| number.map(panic_at_50));
-            let in_input = stage(input, Limits { workers, capacity: 8 }, Ok);
 
-            for first in [in_work, in_input] {
-                let mut results = stage(first, Limits { workers, capacity: 8 }, Ok);
-                assert!(results.by_ref().take(50).eq((0..50).map(Ok)));
+            // Unless the input panics, the work does.
+            let read = if in_input { panic_at_50 } else { |number| number };
+            let input = numbers(&alive).map(move |number| number.map(read));
+            let first = stage(scope, input, limits, |number| Ok(panic_at_50(number)));
+            let mut results = stage(scope, first, limits, Ok);
+            assert!(results.by_ref().take(50).eq((0..50).map(Ok)));
 
-                let payload = catch_unwind(AssertUnwindSafe(|| results.next())).unwrap_err();
-                assert_eq!(payload.downcast_ref(), Some(&"corrupt"));
-                assert_eq!(results.next(), None);
-            }
+            let payload = catch_unwind(AssertUnwindSafe(|| results.next())).unwrap_err();
+            assert_eq!(payload.downcast_ref(), Some(&"corrupt"));
+            assert_eq!(results.next(), None);
             wait_until_unique(&alive);
         }
     });
@@ -198,13 +199,14 @@ fn a_panic_resumes_at_its_position_and_stops_every_stage() {
 
 #[test]
 fn errors_and_panics_are_delivered_while_the_input_is_blocked() {
-    with_timeout(|| {
+    with_timeout(|scope| {
         for panics in [false, true] {
             let (requests, input) = sync_channel::<Number>(1);
-            let first = stage(input, Limits { workers: 2, capacity: 1 }, move |number| -> Number {
-                if panics { resume_unwind(Box::new(number)) } else { Err(number) }
-            });
-            let mut results = stage(first, Limits { workers: 1, capacity: 1 }, Ok);
+            let first =
+                stage(scope, input, Limits { workers: 2, capacity: 1 }, move |number| -> Number {
+                    if panics { resume_unwind(Box::new(number)) } else { Err(number) }
+                });
+            let mut results = stage(scope, first, Limits { workers: 1, capacity: 1 }, Ok);
 
             requests.send(Ok(7)).unwrap();
             let next = catch_unwind(AssertUnwindSafe(|| results.next()));
@@ -224,7 +226,7 @@ fn errors_and_panics_are_delivered_while_the_input_is_blocked() {
 
 #[test]
 fn an_input_that_has_ended_or_failed_is_not_read_again() {
-    with_timeout(|| {
+    with_timeout(|scope| {
         for last in [None, Some(Err(3))] {
             let reads = Arc::new(AtomicUsize::new(0));
             let counter = Arc::clone(&reads);
@@ -234,7 +236,7 @@ fn an_input_that_has_ended_or_failed_is_not_read_again() {
                 items[index]
             });
 
-            let results = stage(input, Limits { workers: 3, capacity: 8 }, Ok);
+            let results = stage(scope, input, Limits { workers: 3, capacity: 8 }, Ok);
             assert!(results.eq(items.into_iter().flatten()));
             assert_eq!(reads.load(SeqCst), 3);
         }
@@ -243,12 +245,12 @@ fn an_input_that_has_ended_or_failed_is_not_read_again() {
 
 #[test]
 fn dropping_the_last_stage_stops_every_stage() {
-    with_timeout(|| {
+    with_timeout(|scope| {
         for read in [0, 1, 100] {
             let alive = Arc::new(());
-            let first = stage(numbers(&alive), Limits { workers: 3, capacity: 4 }, Ok);
-            let second = stage(first, Limits { workers: 1, capacity: 1 }, Ok);
-            let results = stage(second, Limits { workers: 3, capacity: 4 }, Ok);
+            let first = stage(scope, numbers(&alive), Limits { workers: 3, capacity: 4 }, Ok);
+            let second = stage(scope, first, Limits { workers: 1, capacity: 1 }, Ok);
+            let results = stage(scope, second, Limits { workers: 3, capacity: 4 }, Ok);
 
             assert_eq!(results.take(read).count(), read);
             wait_until_unique(&alive);
@@ -258,11 +260,11 @@ fn dropping_the_last_stage_stops_every_stage() {
 
 #[test]
 fn no_thread_is_left_when_the_results_end() {
-    with_timeout(|| {
+    with_timeout(|scope| {
         let alive = Arc::new(());
-        let first = stage(numbers(&alive).take(50), Limits { workers: 3, capacity: 4 }, Ok);
+        let first = stage(scope, numbers(&alive).take(50), Limits { workers: 3, capacity: 4 }, Ok);
         let held = Arc::clone(&alive);
-        let results = stage(first, Limits { workers: 3, capacity: 4 }, move |number| {
+        let results = stage(scope, first, Limits { workers: 3, capacity: 4 }, move |number| {
             let _ = &held; // This moves the clone into the closure.
             Ok(number)
         });
@@ -295,9 +297,9 @@ fn buffers(reads: &Arc<AtomicUsize>) -> impl Iterator<Item = Result<Buffer, ()>>
 
 #[test]
 fn unread_results_are_dropped_with_the_stage() {
-    with_timeout(|| {
+    with_timeout(|scope| {
         let reads = Arc::new(AtomicUsize::new(0));
-        let results = stage(buffers(&reads), Limits { workers: 1, capacity: 4 }, Ok);
+        let results = stage(scope, buffers(&reads), Limits { workers: 1, capacity: 4 }, Ok);
         wait_until(|| reads.load(SeqCst) == 2);
 
         // The input can only return, and be dropped, once the unread buffer is released.
@@ -308,16 +310,17 @@ fn unread_results_are_dropped_with_the_stage() {
 
 #[test]
 fn a_result_that_finishes_after_the_stage_was_dropped_is_dropped_too() {
-    with_timeout(|| {
+    with_timeout(|scope| {
         let reads = Arc::new(AtomicUsize::new(0));
         let barrier = Arc::new(Barrier::new(2));
         let shared = Arc::clone(&barrier);
-        let results = stage(buffers(&reads), Limits { workers: 2, capacity: 4 }, move |buffer| {
-            // The first wait tells the test that the work has started. The second lets it finish.
-            shared.wait();
-            shared.wait();
-            Ok(buffer)
-        });
+        let results =
+            stage(scope, buffers(&reads), Limits { workers: 2, capacity: 4 }, move |buffer| {
+                // The first wait tells the test that the work has started. The second lets it finish.
+                shared.wait();
+                shared.wait();
+                Ok(buffer)
+            });
 
         // One thread is working on the only buffer, and another waits for it inside the input.
         barrier.wait();
@@ -331,20 +334,20 @@ fn a_result_that_finishes_after_the_stage_was_dropped_is_dropped_too() {
 
 #[test]
 fn an_empty_input_has_no_results() {
-    with_timeout(|| {
+    with_timeout(|scope| {
         let limits = Limits { workers: 2, capacity: 1 };
-        assert_eq!(stage(iter::empty::<Number>(), limits, Ok).next(), None);
+        assert_eq!(stage(scope, iter::empty::<Number>(), limits, Ok).next(), None);
     });
 }
 
 #[test]
 #[should_panic(expected = "at least one worker")]
 fn zero_workers_are_rejected() {
-    let _ = stage([Number::Ok(1)], Limits { workers: 0, capacity: 1 }, Ok);
+    with_timeout(|scope| _ = stage(scope, [Number::Ok(1)], Limits { workers: 0, capacity: 1 }, Ok));
 }
 
 #[test]
 #[should_panic(expected = "at least one result")]
 fn zero_capacity_is_rejected() {
-    let _ = stage([Number::Ok(1)], Limits { workers: 1, capacity: 0 }, Ok);
+    with_timeout(|scope| _ = stage(scope, [Number::Ok(1)], Limits { workers: 1, capacity: 0 }, Ok));
 }

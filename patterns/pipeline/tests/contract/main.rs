@@ -1,26 +1,47 @@
 //! Tests of the pipeline's guarantees.
 //!
-//! Every variant must pass the same tests, so each test file is compiled once per variant and
-//! imports that variant as `super::variant`. (`#[path = "."]` finds the files in this folder.)
+//! Every variant must pass the same tests, so each test file is compiled twice per variant: once
+//! for its plain functions and once for its scoped ones, which it imports as `super::stage` and
+//! `super::map`. (`#[path = "."]` finds the files in this folder.)
 
 #![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
 
 use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::sync::mpsc::{RecvTimeoutError, sync_channel};
-use std::thread;
+use std::thread::{self, Scope};
 use std::time::Duration;
 
 #[path = "."]
 mod channel {
     use pipeline::channel as variant;
+    use unscoped::{map, stage};
     mod guarantees;
     mod stress;
+    mod unscoped;
 }
 
 #[path = "."]
 mod lock {
     use pipeline::lock as variant;
+    use unscoped::{map, stage};
+    mod guarantees;
+    mod stress;
+    mod unscoped;
+}
+
+#[path = "."]
+mod scoped_channel {
+    use pipeline::channel::{self as variant, scoped_map as map, scoped_stage as stage};
+    mod borrowing;
+    mod guarantees;
+    mod stress;
+}
+
+#[path = "."]
+mod scoped_lock {
+    use pipeline::lock::{self as variant, scoped_map as map, scoped_stage as stage};
+    mod borrowing;
     mod guarantees;
     mod stress;
 }
@@ -28,13 +49,13 @@ mod lock {
 #[path = "mistakes.rs"]
 mod wrong_on_purpose;
 
-/// Runs a test on another thread, so that a deadlock fails the test instead of hanging it.
-fn with_timeout(test: impl FnOnce() + Send + 'static) {
+/// Runs a test in a scope on another thread, so that a deadlock fails the test instead of hanging it.
+fn with_timeout(test: impl for<'scope> FnOnce(&'scope Scope<'scope, '_>) + Send + 'static) {
     let (running, finished) = sync_channel::<()>(0);
     let thread = thread::spawn(move || {
         // The channel closes when this is dropped, whether the test returns or panics.
         let _running = running;
-        test();
+        thread::scope(|scope| test(scope));
     });
 
     let outcome = finished.recv_timeout(Duration::from_mins(1));

@@ -4,15 +4,17 @@
 //! in order, the stages must not read too far ahead, and every item must be dropped in the end.
 //! `STRESS_SECONDS=180` makes the run longer.
 //!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
+//! `main.rs` compiles this file for the plain and the scoped functions of each variant.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::thread::Scope;
 use std::time::{Duration, Instant};
 use std::{env, iter, thread};
 
-use super::variant::{Limits, stage};
+use super::stage;
+use super::variant::Limits;
 use crate::{wait_until_unique, with_timeout};
 
 struct Item {
@@ -21,7 +23,7 @@ struct Item {
     _alive: Arc<()>,
 }
 
-type Items = Box<dyn Iterator<Item = Result<Item, usize>> + Send>;
+type Items<'a> = Box<dyn Iterator<Item = Result<Item, usize>> + Send + 'a>;
 
 /// Makes one step of the pipeline fail for one item. Step 0 is the input.
 #[derive(Clone, Copy)]
@@ -54,7 +56,7 @@ fn random_operations_keep_the_order_and_the_bound_and_leave_nothing_behind() {
 }
 
 /// Builds a random pipeline, and reads it until it ends, fails or is dropped early.
-fn run_round() {
+fn run_round<'scope>(scope: &'scope Scope<'scope, '_>) {
     let length = fastrand::usize(0..60);
     let stages = fastrand::usize(1..=3);
     let fault = Fault {
@@ -74,7 +76,7 @@ fn run_round() {
         let capacity = fastrand::usize(1..=4);
         limit += workers + capacity;
         let limits = Limits { workers, capacity };
-        results = Box::new(stage(results, limits, move |item| fault.apply(step, item)));
+        results = Box::new(stage(scope, results, limits, move |item| fault.apply(step, item)));
     }
 
     let max_reads = fastrand::usize(0..100);
@@ -104,7 +106,7 @@ fn run_round() {
 }
 
 /// Returns `length` numbered items, and counts in `taken` how many have been read.
-fn input(length: usize, fault: Fault, alive: Arc<()>, taken: Arc<AtomicUsize>) -> Items {
+fn input(length: usize, fault: Fault, alive: Arc<()>, taken: Arc<AtomicUsize>) -> Items<'static> {
     let next_item = move || {
         let number = taken.fetch_add(1, SeqCst);
         fault.apply(0, Item { number, _alive: Arc::clone(&alive) })

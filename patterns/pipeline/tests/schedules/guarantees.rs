@@ -5,7 +5,7 @@
 //! that it explored something. `calm` runs a step without preemptions, which keeps that number
 //! small. `until_others_wait` returns once all other threads are blocked or have exited.
 //!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
+//! `main.rs` compiles this file for the plain and the scoped functions of each variant.
 
 use std::cell::OnceCell;
 use std::iter;
@@ -13,20 +13,30 @@ use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
+use std::thread::{self, Scope};
 
-use interleave::{calm, holds, until_others_wait};
+use interleave::{calm, until_others_wait};
 
-use super::variant::{Limits, stage};
+use super::stage;
+use super::variant::Limits;
 
 /// An item or a result. The error is the number that failed.
 type Number = Result<usize, usize>;
 
+/// Runs the scenario in a scope, for the stages that need one.
+fn holds(
+    preemptions: usize,
+    scenario: impl for<'scope> Fn(&'scope Scope<'scope, '_>) + Send + Sync + 'static,
+) -> usize {
+    interleave::holds(preemptions, move || thread::scope(|scope| scenario(scope)))
+}
+
 #[test]
 fn the_results_are_those_of_a_plain_loop() {
     for (workers, preemptions) in [(1, 1), (2, 0)] {
-        let schedules = holds(preemptions, move || {
+        let schedules = holds(preemptions, move |scope| {
             let limits = Limits { workers, capacity: 1 };
-            let results = calm(|| stage((0..3).map(Number::Ok), limits, Ok));
+            let results = calm(|| stage(scope, (0..3).map(Number::Ok), limits, Ok));
             assert!(results.eq((0..3).map(Ok)));
         });
         assert!(schedules > 1, "{schedules}");
@@ -35,10 +45,10 @@ fn the_results_are_those_of_a_plain_loop() {
 
 #[test]
 fn an_error_does_not_cancel_earlier_items() {
-    let schedules = holds(1, || {
+    let schedules = holds(1, |scope| {
         let fail_at_1 = |number| if number == 1 { Err(number) } else { Ok(number) };
         let limits = Limits { workers: 2, capacity: 1 };
-        let mut results = calm(|| stage((0..2).map(Number::Ok), limits, fail_at_1));
+        let mut results = calm(|| stage(scope, (0..2).map(Number::Ok), limits, fail_at_1));
         until_others_wait();
         assert_eq!(results.next(), Some(Ok(0)));
         assert_eq!(results.next(), Some(Err(1)));
@@ -57,13 +67,13 @@ fn no_item_starts_after_a_panic_even_before_the_consumer_sees_it() {
 }
 
 fn no_item_starts_after(fail: fn(usize) -> Number, preemptions: usize) {
-    let schedules = holds(preemptions, move || {
+    let schedules = holds(preemptions, move |scope| {
         let (release, released) = sync_channel::<()>(1);
         let released = Mutex::new(released);
         let started = Arc::new(AtomicUsize::new(0));
         let counter = Arc::clone(&started);
         let limits = Limits { workers: 2, capacity: 2 };
-        let _results = stage((0..3).map(Number::Ok), limits, move |number| {
+        let _results = stage(scope, (0..3).map(Number::Ok), limits, move |number| {
             counter.fetch_add(1, SeqCst);
             if number == 0 {
                 let _ = released.lock().unwrap().recv();
@@ -83,12 +93,13 @@ fn no_item_starts_after(fail: fn(usize) -> Number, preemptions: usize) {
 #[test]
 fn the_earliest_error_is_delivered_in_whatever_order_the_items_finish() {
     for order in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
-        holds(0, move || {
+        holds(0, move |scope| {
             let (releases, input): (Vec<_>, Vec<_>) = (0..3).map(|_| sync_channel(1)).unzip();
             let limits = Limits { workers: 3, capacity: 3 };
             let results = calm(|| {
-                let results =
-                    stage(input.into_iter().map(Ok), limits, |result| result.recv().unwrap());
+                let results = stage(scope, input.into_iter().map(Ok), limits, |result| {
+                    result.recv().unwrap()
+                });
                 until_others_wait();
 
                 // All three items are running, and each waits to be told its result.
@@ -107,11 +118,11 @@ fn the_earliest_error_is_delivered_in_whatever_order_the_items_finish() {
 #[test]
 fn an_item_that_finishes_after_an_error_was_delivered_has_no_result() {
     for late in [Ok(1), Err(1)] {
-        holds(0, move || {
+        holds(0, move |scope| {
             let (releases, input): (Vec<_>, Vec<_>) = (0..2).map(|_| sync_channel(1)).unzip();
             let input = input.into_iter().map(Ok);
             let limits = Limits { workers: 2, capacity: 2 };
-            let mut results = calm(|| stage(input, limits, |result| result.recv().unwrap()));
+            let mut results = calm(|| stage(scope, input, limits, |result| result.recv().unwrap()));
             until_others_wait();
 
             // Both items are running, and each waits to be told its result.
@@ -126,10 +137,11 @@ fn an_item_that_finishes_after_an_error_was_delivered_has_no_result() {
 
 #[test]
 fn an_error_is_delivered_while_the_input_is_blocked() {
-    let schedules = holds(1, || {
+    let schedules = holds(1, |scope| {
         let (_requests, blocked) = sync_channel(1);
         let input = iter::once(Number::Ok(0)).chain(blocked);
-        let mut results = calm(|| stage(input, Limits { workers: 2, capacity: 1 }, Number::Err));
+        let mut results =
+            calm(|| stage(scope, input, Limits { workers: 2, capacity: 1 }, Number::Err));
         assert_eq!(results.next(), Some(Err(0)));
     });
     assert!(schedules > 10, "{schedules}");
@@ -137,7 +149,7 @@ fn an_error_is_delivered_while_the_input_is_blocked() {
 
 #[test]
 fn an_item_that_arrives_after_the_stage_was_dropped_is_the_last_and_is_not_processed() {
-    let schedules = holds(1, || {
+    let schedules = holds(1, |scope| {
         let (release, released) = sync_channel::<()>(1);
         let reads = Arc::new(AtomicUsize::new(0));
         let counter = Arc::clone(&reads);
@@ -148,7 +160,7 @@ fn an_item_that_arrives_after_the_stage_was_dropped_is_the_last_and_is_not_proce
         let processed = Arc::new(AtomicUsize::new(0));
         let counter = Arc::clone(&processed);
         let limits = Limits { workers: 2, capacity: 1 };
-        let results = stage(input, limits, move |_| Ok(counter.fetch_add(1, SeqCst)));
+        let results = stage(scope, input, limits, move |_| Ok(counter.fetch_add(1, SeqCst)));
 
         // The stage is dropped while one of its threads is blocked in the input.
         until_others_wait();
@@ -164,16 +176,17 @@ fn an_item_that_arrives_after_the_stage_was_dropped_is_the_last_and_is_not_proce
 #[test]
 fn dropping_the_stage_stops_threads_that_wait_for_capacity() {
     for result in [Ok(0), Err(0)] {
-        let schedules = holds(2, move || {
+        let schedules = holds(2, move |scope| {
             let alive = Arc::new(());
             let held = Arc::clone(&alive);
             // Two items fill the stage. A thread that reads a third one stays blocked.
             let (_requests, blocked) = sync_channel(1);
             let input = (0..2).map(Number::Ok).chain(blocked);
-            let results = stage(input, Limits { workers: 1, capacity: 1 }, move |_| -> Number {
-                let _ = &held; // This moves the clone into the closure.
-                result
-            });
+            let results =
+                stage(scope, input, Limits { workers: 1, capacity: 1 }, move |_| -> Number {
+                    let _ = &held; // This moves the clone into the closure.
+                    result
+                });
 
             drop(results);
             until_others_wait();
@@ -185,12 +198,12 @@ fn dropping_the_stage_stops_threads_that_wait_for_capacity() {
 
 #[test]
 fn a_full_stage_that_is_dropped_reads_no_further_item() {
-    let schedules = holds(1, || {
+    let schedules = holds(1, |scope| {
         let reads = Arc::new(AtomicUsize::new(0));
         let counter = Arc::clone(&reads);
         let input = iter::repeat_with(move || Number::Ok(counter.fetch_add(1, SeqCst)));
         let results = calm(|| {
-            let results = stage(input, Limits { workers: 1, capacity: 1 }, Ok);
+            let results = stage(scope, input, Limits { workers: 1, capacity: 1 }, Ok);
             until_others_wait();
             results
         });
@@ -207,7 +220,7 @@ fn a_full_stage_that_is_dropped_reads_no_further_item() {
 #[test]
 fn dropping_the_stage_drops_the_results_on_both_sides_of_a_running_item() {
     for input_has_ended in [false, true] {
-        holds(0, move || {
+        holds(0, move |scope| {
             let (releases, input): (Vec<_>, Vec<_>) = (0..3).map(|_| sync_channel(1)).unzip();
             let (requests, rest) = sync_channel(1);
             if input_has_ended {
@@ -218,7 +231,7 @@ fn dropping_the_stage_drops_the_results_on_both_sides_of_a_running_item() {
             releases[0].send(Arc::clone(&result)).unwrap();
             releases[2].send(Arc::clone(&result)).unwrap();
             let limits = Limits { workers: 2, capacity: 4 };
-            let results = calm(|| stage(input, limits, |result| result.recv()));
+            let results = calm(|| stage(scope, input, limits, |result| result.recv()));
 
             // Item 1 still waits to be told its result, and the input is blocked or has ended.
             until_others_wait();
@@ -230,14 +243,14 @@ fn dropping_the_stage_drops_the_results_on_both_sides_of_a_running_item() {
 
 #[test]
 fn every_worker_that_waits_for_capacity_continues_once_there_is_some() {
-    holds(0, || {
+    holds(0, |scope| {
         let (release, released) = sync_channel::<()>(1);
         let released = Mutex::new(released);
         let started = Arc::new(AtomicUsize::new(0));
         let counter = Arc::clone(&started);
         let limits = Limits { workers: 2, capacity: 2 };
         let mut results = calm(|| {
-            let results = stage((0..).map(Number::Ok), limits, move |number| {
+            let results = stage(scope, (0..).map(Number::Ok), limits, move |number| {
                 if number >= 4 {
                     counter.fetch_add(1, SeqCst);
                     let _ = released.lock().unwrap().recv();
@@ -259,13 +272,14 @@ fn every_worker_that_waits_for_capacity_continues_once_there_is_some() {
 
 #[test]
 fn no_thread_is_left_when_the_results_end() {
-    let schedules = holds(1, || {
+    let schedules = holds(1, |scope| {
         let alive = Arc::new(());
         let held = Arc::clone(&alive);
-        let results = stage([Number::Ok(0)], Limits { workers: 1, capacity: 1 }, move |number| {
-            let _ = &held; // This moves the clone into the closure.
-            Ok(number)
-        });
+        let results =
+            stage(scope, [Number::Ok(0)], Limits { workers: 1, capacity: 1 }, move |number| {
+                let _ = &held; // This moves the clone into the closure.
+                Ok(number)
+            });
 
         assert_eq!(results.count(), 1);
         assert_eq!(Arc::strong_count(&alive), 1);
@@ -287,13 +301,13 @@ impl Drop for Buffer {
 fn the_thread_that_read_the_input_has_exited_when_the_results_end() {
     std::thread_local!(static BUFFER: OnceCell<Buffer> = const { OnceCell::new() });
 
-    let schedules = holds(1, || {
+    let schedules = holds(1, |scope| {
         let (release, available) = sync_channel(1);
         let input = iter::once_with(move || {
             BUFFER.with(|buffer| _ = buffer.set(Buffer(release)));
             Number::Ok(0)
         });
-        let results = stage(input, Limits { workers: 1, capacity: 1 }, Ok);
+        let results = stage(scope, input, Limits { workers: 1, capacity: 1 }, Ok);
 
         assert_eq!(results.count(), 1);
         assert_eq!(available.try_recv(), Ok(()));
@@ -303,7 +317,7 @@ fn the_thread_that_read_the_input_has_exited_when_the_results_end() {
 
 #[test]
 fn dropping_the_stage_unblocks_an_input_that_waits_for_a_buffer_in_a_result() {
-    let schedules = holds(1, || {
+    let schedules = holds(1, |scope| {
         let alive = Arc::new(());
         let held = Arc::clone(&alive);
         let (release, available) = sync_channel(1);
@@ -314,7 +328,7 @@ fn dropping_the_stage_unblocks_an_input_that_waits_for_a_buffer_in_a_result() {
             Ok::<_, ()>(Buffer(release.clone()))
         });
         let (start, started) = sync_channel(1);
-        let results = stage(input, Limits { workers: 2, capacity: 1 }, move |buffer| {
+        let results = stage(scope, input, Limits { workers: 2, capacity: 1 }, move |buffer| {
             start.send(()).unwrap();
             Ok(buffer)
         });

@@ -2,7 +2,7 @@
 //!
 //! The `extern crate` lines replace the real threads, locks and channels with the checker's, and
 //! the variants are compiled from their source files so that the replacement applies to them.
-//! Every variant must pass the same tests, so their files are compiled once per variant.
+//! The same tests run against `stage` and `scoped_stage` of every variant.
 
 #![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
 #![allow(dead_code, unreachable_pub, reason = "the variants' public items are private here")]
@@ -13,18 +13,38 @@ extern crate interleave as std;
 
 #[path = "."]
 mod channel {
+    use unscoped::stage;
     mod guarantees;
     mod programs;
+    #[path = "../contract/unscoped.rs"]
+    mod unscoped;
     #[path = "../../src/channel.rs"]
     pub mod variant;
 }
 
 #[path = "."]
 mod lock {
+    use unscoped::stage;
     mod guarantees;
     mod programs;
+    #[path = "../contract/unscoped.rs"]
+    mod unscoped;
     #[path = "../../src/lock.rs"]
     pub mod variant;
+}
+
+#[path = "."]
+mod scoped_channel {
+    use super::channel::variant::{self, scoped_stage as stage};
+    mod guarantees;
+    mod programs;
+}
+
+#[path = "."]
+mod scoped_lock {
+    use super::lock::variant::{self, scoped_stage as stage};
+    mod guarantees;
+    mod programs;
 }
 
 #[path = "mistakes.rs"]

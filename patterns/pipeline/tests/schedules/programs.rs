@@ -5,13 +5,14 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
-use std::thread;
+use std::thread::{self, Scope};
 use std::time::Duration;
 
 use interleave::search::{Config, Outcome, Scenario, explore};
 use parking_lot::{Condvar, Mutex};
 
-use super::variant::{Limits, stage};
+use super::stage;
+use super::variant::Limits;
 use Call::{DropStage, Next, Read, Work};
 use Fate::{Fail, Panic, Succeed};
 
@@ -165,7 +166,7 @@ fn run(program: Program) {
     let log = Mutex::new(Log::default());
     let world = Arc::new(World { program, items, log, released: Condvar::new() });
     let shared = Arc::clone(&world);
-    thread::spawn(move || consume(&shared));
+    thread::spawn(move || thread::scope(|scope| consume(scope, &shared)));
 
     let mut log = check(&world, &Log::default());
     while !log.waiting.is_empty() {
@@ -177,7 +178,7 @@ fn run(program: Program) {
     }
 }
 
-fn consume(world: &Arc<World>) {
+fn consume<'scope>(scope: &'scope Scope<'scope, '_>, world: &Arc<World>) {
     let Program { limits, length, ref fates, nexts, unwinds, .. } = world.program;
     let shared = Arc::clone(world);
     let input = (0..).map_while(move |index| {
@@ -186,7 +187,7 @@ fn consume(world: &Arc<World>) {
         (index < length || fate != Succeed).then(|| shared.produce(index, fate))
     });
     let shared = Arc::clone(world);
-    let mut results = stage(input, limits, move |item| {
+    let mut results = stage(scope, input, limits, move |item| {
         shared.record(Work(*item), || shared.wait_for_release(Work(*item)));
         shared.produce(*item, shared.program.fates[*item])
     });

@@ -84,6 +84,9 @@ fn blank(item: &Item, file: &[Item]) -> Option<String> {
         blank_impl(item, target)
     } else if !item.is_public() || item.code.starts_with("pub use ") {
         None
+    } else if item.code.starts_with("pub fn scoped_") {
+        // These only start the same code on other threads, and no project asks for them.
+        None
     } else if item.is_function() && item.head().contains("-> impl") {
         // With `todo!()` as its body, the compiler could not infer the type that it returns.
         Some(item.unchanged())
