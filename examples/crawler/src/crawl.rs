@@ -10,8 +10,9 @@ use fan_out::FanOut;
 use rate_limiter::{Rate, RateLimiter};
 use reqwest::{Client, StatusCode, Url, redirect};
 use retry::{Next, Policy, Retry, parse_retry_after};
-use semaphore::Semaphore;
+use semaphore::{Permit, Semaphore};
 use shutdown::Shutdown;
+use tokio::time::sleep;
 use tracing::{Instrument as _, info, info_span, warn};
 
 use crate::page::{Page, ReadError};
@@ -143,16 +144,8 @@ impl Crawler {
     }
 
     async fn attempt(&self, host: &Host, url: &Url) -> Result<Page, Failure> {
-        let turn = async {
-            // First the host's slot, so that a page that waits for it holds nothing that other
-            // hosts need. The limiter comes last, so that no ban can begin during a later wait.
-            let host_slot = host.slots.acquire().await;
-            let slot = self.slots.acquire().await;
-            host.limiter.acquire().await;
-            (host_slot, slot)
-        };
         // A stop cancels the wait. The request is outside of `run`, so it may finish.
-        let _slots = self.shutdown.run(turn).await.ok_or(Failure::Stopped)?;
+        let _slots = self.shutdown.run(self.wait_for_turn(host)).await.ok_or(Failure::Stopped)?;
 
         let response = self.client.get(url.clone()).send().await?;
         let status = response.status();
@@ -166,12 +159,27 @@ impl Crawler {
         }
         Ok(Page::read(response).await?)
     }
+
+    /// Waits until the host may get a request, and returns one of its slots and a shared one.
+    ///
+    /// A page holds nothing that other hosts need while it waits for its own host. The token comes
+    /// last, so that no ban can begin during a later wait.
+    #[expect(clippy::disallowed_methods, reason = "the limiter says how long to sleep")]
+    async fn wait_for_turn(&self, host: &Host) -> (Permit, Permit) {
+        let host_slot = host.slots.acquire().await;
+        loop {
+            let slot = self.slots.acquire().await;
+            let Err(limited) = host.limiter.try_acquire() else { return (host_slot, slot) };
+            drop(slot);
+            sleep(limited.retry_after).await;
+        }
+    }
 }
 
 /// Retries if the server is busy or the connection failed.
 ///
-/// It never returns `Next::RetryAfter`. The limiter already waits for the end of a ban, and unlike
-/// the delay of a retry, that wait ends on Ctrl-C.
+/// It never returns `Next::RetryAfter`. The next turn already waits for the end of a ban, and
+/// unlike the delay of a retry, that wait ends on Ctrl-C.
 fn classify(result: &Result<Page, Failure>) -> Next {
     match result {
         Err(Failure::Status(status)) if matches!(status.as_u16(), 429 | 502..=504) => Next::Retry,

@@ -1,5 +1,7 @@
 //! Step 4: limits the requests to each host, and retries those that may succeed later.
 
+#![expect(clippy::disallowed_methods, reason = "the limiter says how long to sleep")]
+
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
@@ -8,7 +10,8 @@ use fan_out::FanOut;
 use rate_limiter::{Rate, RateLimiter};
 use reqwest::{Client, Url, redirect};
 use retry::{Next, Policy, Retry, parse_retry_after};
-use semaphore::Semaphore;
+use semaphore::{Permit, Semaphore};
+use tokio::time::sleep;
 
 struct Crawler {
     client: Client,
@@ -77,10 +80,7 @@ impl Crawler {
     }
 
     async fn attempt(&self, host: &Host, url: &Url) -> reqwest::Result<Vec<Url>> {
-        // The order of these three matters.
-        let _host_slot = host.slots.acquire().await;
-        let _slot = self.slots.acquire().await;
-        host.limiter.acquire().await;
+        let _slots = self.wait_for_turn(host).await;
 
         let response = self.client.get(url.clone()).send().await?;
         if let Some(delay) = response.headers().get("retry-after").and_then(parse_retry_after) {
@@ -93,6 +93,18 @@ impl Crawler {
         let html = response.error_for_status()?.text().await?;
         let links = html.split("href=\"").skip(1).filter_map(|rest| rest.split('"').next());
         Ok(links.filter_map(|link| url.join(link).ok()).collect())
+    }
+
+    /// Waits until the host may get a request, and returns one of its slots and a shared one.
+    async fn wait_for_turn(&self, host: &Host) -> (Permit, Permit) {
+        let host_slot = host.slots.acquire().await;
+        loop {
+            let slot = self.slots.acquire().await;
+            let Err(limited) = host.limiter.try_acquire() else { return (host_slot, slot) };
+            // Other hosts can use the shared slot while this one waits for its token.
+            drop(slot);
+            sleep(limited.retry_after).await;
+        }
     }
 }
 

@@ -1,5 +1,7 @@
 //! Step 5: stops on Ctrl-C, and still reports its results.
 
+#![expect(clippy::disallowed_methods, reason = "the limiter says how long to sleep")]
+
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
@@ -8,8 +10,9 @@ use fan_out::FanOut;
 use rate_limiter::{Rate, RateLimiter};
 use reqwest::{Client, Url, redirect};
 use retry::{Next, Policy, Retry, parse_retry_after};
-use semaphore::Semaphore;
+use semaphore::{Permit, Semaphore};
 use shutdown::{Shutdown, signal};
+use tokio::time::sleep;
 
 /// A page's links or error, or `None` if the page was skipped because of a stop.
 type Outcome = Option<reqwest::Result<Vec<Url>>>;
@@ -89,14 +92,8 @@ impl Crawler {
     }
 
     async fn attempt(&self, host: &Host, url: &Url) -> Outcome {
-        let turn = async {
-            let host_slot = host.slots.acquire().await;
-            let slot = self.slots.acquire().await;
-            host.limiter.acquire().await;
-            (host_slot, slot)
-        };
         // A stop cancels the wait. The download is outside of `run`, so it may finish.
-        let _slots = self.shutdown.run(turn).await?;
+        let _slots = self.shutdown.run(self.wait_for_turn(host)).await?;
         Some(self.download(host, url).await)
     }
 
@@ -112,6 +109,18 @@ impl Crawler {
         let html = response.error_for_status()?.text().await?;
         let links = html.split("href=\"").skip(1).filter_map(|rest| rest.split('"').next());
         Ok(links.filter_map(|link| url.join(link).ok()).collect())
+    }
+
+    /// Waits until the host may get a request, and returns one of its slots and a shared one.
+    async fn wait_for_turn(&self, host: &Host) -> (Permit, Permit) {
+        let host_slot = host.slots.acquire().await;
+        loop {
+            let slot = self.slots.acquire().await;
+            let Err(limited) = host.limiter.try_acquire() else { return (host_slot, slot) };
+            // Other hosts can use the shared slot while this one waits for its token.
+            drop(slot);
+            sleep(limited.retry_after).await;
+        }
     }
 }
 

@@ -1,5 +1,6 @@
 //! The guarantees of the finished crawler.
 
+use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -27,15 +28,20 @@ async fn serve(routes: Router) -> String {
     url
 }
 
-/// Serves a front page with links to 100 pages that never answer, and counts the requests for them.
+/// Returns the route of a front page with links to 100 other pages.
+fn front_page() -> Router {
+    let links: Vec<_> = (0..100).map(|page| format!(r#"<a href="/{page}">"#)).collect();
+    Router::new().route("/", get(Html(links.concat())))
+}
+
+/// Serves a front page with links to pages that never answer, and counts the requests for them.
 async fn hanging_site(hanging: &Arc<AtomicUsize>) -> String {
-    let links: Vec<_> = (0..100).map(|page| format!("<a href=/{page}>")).collect();
     let hanging = Arc::clone(hanging);
     let hang = async move || {
         hanging.fetch_add(1, Ordering::SeqCst);
         std::future::pending::<()>().await;
     };
-    serve(Router::new().route("/", get(Html(links.concat()))).fallback(hang)).await
+    serve(front_page().fallback(hang)).await
 }
 
 /// Answers every request with a ban of one day, and counts the requests.
@@ -104,6 +110,27 @@ async fn a_host_that_hangs_does_not_delay_the_others() {
 
     // A fifth request would mean that one of these had to time out first.
     assert_eq!(hanging.load(Ordering::SeqCst), 4);
+}
+
+/// Each of the four hosts has four pages waiting, which would be enough to take all 16 shared slots.
+#[tokio::test]
+async fn hosts_that_ban_the_crawler_do_not_delay_the_others() {
+    let ban = (StatusCode::TOO_MANY_REQUESTS, [("retry-after", "600")]);
+    let test = async |program| {
+        let healthy = Site::start(0, Duration::ZERO).await.unwrap();
+        let mut urls = vec![healthy.url.clone()];
+        for _ in 0..4 {
+            urls.push(serve(front_page().fallback(async move || ban)).await);
+        }
+        let _crawler = Process::spawn(Command::new(program).args(urls));
+        let goal = format!("{program} has crawled the healthy site");
+        wait_until(&goal, async || served(&healthy) == 60).await;
+    };
+    tokio::join!(
+        test(env!("CARGO_BIN_EXE_crawler")),
+        test(env!("CARGO_BIN_EXE_step4")),
+        test(env!("CARGO_BIN_EXE_step5")),
+    );
 }
 
 #[tokio::test]

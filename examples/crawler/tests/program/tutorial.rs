@@ -7,6 +7,9 @@ use test_support::wait_until;
 use crate::{assert_ban_was_respected, sample_site, start};
 
 const TUTORIAL: &str = include_str!("../../../../docs/crawler.md");
+/// The tutorial leaves this line out, because it only concerns this repository's lints.
+const LINT: &str =
+    "#![expect(clippy::disallowed_methods, reason = \"the limiter says how long to sleep\")]\n\n";
 
 #[test]
 fn all_rust_code_in_the_tutorial_is_taken_from_the_programs() {
@@ -18,7 +21,8 @@ fn all_rust_code_in_the_tutorial_is_taken_from_the_programs() {
         include_str!("../../src/bin/step5.rs"),
     ];
     for step in steps {
-        assert!(TUTORIAL.contains(step), "the tutorial does not show this program:\n{step}");
+        let step = step.replace(LINT, "");
+        assert!(TUTORIAL.contains(&step), "the tutorial does not show this program:\n{step}");
     }
     assert_eq!(TUTORIAL.matches("```rust\n").count(), steps.len());
 }

@@ -28,7 +28,8 @@ type Outcome = Result<Response, Box<dyn Error + Send + Sync>>;
 const EMAILS: usize = 40;
 const WORKERS: usize = 4;
 /// Limits the emails that are queued, being sent or backing off, however long the mailing list is.
-const MAX_UNFINISHED: usize = 16;
+/// It is far above `WORKERS`, or a few greylisted recipients would hold up all the others.
+const MAX_UNFINISHED: usize = 1_000;
 /// The mailer's own timeout covers only connecting, so a server that vanishes would block a worker.
 const SEND_TIMEOUT: Duration = Duration::from_mins(1);
 
@@ -43,7 +44,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let port = start_server().await?;
     let mailer = Mailer::builder_dangerous("127.0.0.1").port(port).build();
     // A server may defer every email, which would exhaust a smaller budget and lose most of them.
-    // The load is already limited by `MAX_UNFINISHED`.
+    // The load is already limited by `WORKERS`.
     let retry = Retry::new(Policy { budget_percent: 100, ..Policy::default() });
 
     let (queue, attempts) = mpsc::channel(WORKERS);
