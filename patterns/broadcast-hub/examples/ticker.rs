@@ -6,6 +6,7 @@ use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::error::Error;
 use std::io;
+use std::net::SocketAddr;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,9 +20,10 @@ use axum::{Router, routing::get};
 use broadcast_hub::{Hub, Received, Subscriber};
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
+use shutdown::{Shutdown, signal};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::{signal::ctrl_c, time::interval};
+use tokio::time::interval;
 
 const USAGE: &str = "usage: ticker [serve]";
 const HISTORY_LENGTH: usize = 1_000;
@@ -29,6 +31,7 @@ const HISTORY_LENGTH: usize = 1_000;
 const HUB_CAPACITY: usize = 100;
 /// On Linux, a client that is cut off or reads nothing for this long is disconnected.
 const MAX_SILENCE: Duration = Duration::from_secs(30);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy)]
 struct Price {
@@ -42,11 +45,12 @@ pub(crate) struct Ticker {
     /// Recent prices, for clients that reconnect. Publishing and subscribing both hold this lock,
     /// so a client gets each price either from the history or from the hub, and never from both.
     history: Mutex<VecDeque<Price>>,
+    shutdown: Shutdown,
 }
 
 impl Ticker {
     pub(crate) fn new() -> Self {
-        Self { hub: Hub::new(HUB_CAPACITY), history: Mutex::default() }
+        Self { hub: Hub::new(HUB_CAPACITY), history: Mutex::default(), shutdown: Shutdown::new() }
     }
 
     pub(crate) fn publish(&self, value: f64) {
@@ -59,6 +63,14 @@ impl Ticker {
         self.hub.publish(Price { id, value });
     }
 
+    /// Sends every client its remaining prices, and stops the server.
+    pub(crate) async fn stop(&self) -> Result<(), String> {
+        // The server waits for its streams, which only end when the hub is closed.
+        self.hub.close();
+        let unfinished = self.shutdown.finish(SHUTDOWN_TIMEOUT).await;
+        if unfinished.is_empty() { Ok(()) } else { Err(format!("still running: {unfinished:?}")) }
+    }
+
     /// Returns the stored prices after `last_id`, and a subscriber for those that follow.
     fn resume(&self, last_id: u64) -> (Vec<Price>, Subscriber<Price>) {
         let history = self.history.lock();
@@ -67,7 +79,7 @@ impl Ticker {
     }
 }
 
-pub(crate) fn router(ticker: Arc<Ticker>) -> Router {
+fn router(ticker: Arc<Ticker>) -> Router {
     let page = Html(include_str!("ticker.html"));
     Router::new().route("/", get(page)).route("/prices", get(prices)).with_state(ticker)
 }
@@ -107,24 +119,31 @@ async fn run() -> Result<(), Box<dyn Error>> {
     }
 
     let ticker = Arc::new(Ticker::new());
-    let listener = TcpListener::bind("127.0.0.1:0").await?;
-    let url = format!("http://{}", listener.local_addr()?);
-    let listener = listener.tap_io(|connection| _ = watch_for_silence(connection));
-    let router = router(Arc::clone(&ticker));
-    tokio::spawn(async { axum::serve(listener, router).await });
-
+    let url = format!("http://{}", start_server(&ticker).await?);
     if arguments.is_empty() {
-        return demo(&url, &ticker).await;
-    }
-    println!("Serving {url} until Ctrl-C");
-    tokio::spawn(async move {
+        demo(&url, &ticker).await?;
+    } else {
+        ticker.shutdown.stop_on(signal());
+        println!("Serving {url} until Ctrl-C");
         let mut every_second = interval(Duration::from_secs(1));
         for second in 0.. {
-            every_second.tick().await;
+            let Some(_) = ticker.shutdown.run(every_second.tick()).await else { break };
             ticker.publish(100.0 + f64::from(second).sin());
         }
-    });
-    Ok(ctrl_c().await?)
+    }
+    Ok(ticker.stop().await?)
+}
+
+/// Serves the prices on a free local port, and returns its address.
+pub(crate) async fn start_server(ticker: &Arc<Ticker>) -> io::Result<SocketAddr> {
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    let address = listener.local_addr()?;
+    let listener = listener.tap_io(|connection| _ = watch_for_silence(connection));
+
+    let server = axum::serve(listener, router(Arc::clone(ticker)));
+    let server = server.with_graceful_shutdown(ticker.shutdown.stopped());
+    ticker.shutdown.spawn("the server", server.into_future());
+    Ok(address)
 }
 
 /// Makes the connection fail if the client's machine vanishes. Otherwise its subscriber stays

@@ -1,6 +1,6 @@
 //! Tests the servers of the `chat` and `ticker` examples with real clients on loopback.
 //!
-//! The examples are compiled as modules, so that the tests can serve their routers.
+//! The examples are compiled as modules, so that the tests can start and stop their servers.
 
 #[allow(dead_code, reason = "its `main` is not called here")]
 #[path = "../../examples/chat.rs"]
@@ -9,19 +9,19 @@ mod chat;
 #[path = "../../examples/ticker.rs"]
 mod ticker;
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
-use axum::Router;
-use broadcast_hub::Hub;
-use futures_util::{SinkExt, Stream, StreamExt};
+use futures_util::{SinkExt, Stream, StreamExt, TryStreamExt};
 use reqwest::{Client, Response};
-use tokio::net::TcpListener;
+use tokio::runtime::{Builder, Runtime};
 use tokio::task::yield_now;
 use tokio::time::timeout;
-use tokio_tungstenite::connect_async;
+use tokio_tungstenite::{connect_async, tungstenite::Message};
 
+use chat::Chat;
 use ticker::Ticker;
 
 const TIMEOUT: Duration = Duration::from_mins(1);
@@ -32,14 +32,6 @@ const MAX_LEAD: u64 = 500;
 const RECONNECTS: u64 = 200;
 const PRICES_PER_CONNECTION: usize = 5;
 
-/// Starts a server that ends with the test, and returns its address.
-async fn serve(router: Router) -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
-    tokio::spawn(async { axum::serve(listener, router).await });
-    address.to_string()
-}
-
 fn client() -> Client {
     Client::builder().no_proxy().timeout(TIMEOUT).build().unwrap()
 }
@@ -48,14 +40,14 @@ async fn next_message<T>(socket: &mut (impl Stream<Item = T> + Unpin)) -> Option
     timeout(TIMEOUT, socket.next()).await.expect("no message arrived")
 }
 
-async fn request_prices(client: &Client, address: &str, last_id: &str) -> Response {
+async fn request_prices(client: &Client, address: SocketAddr, last_id: &str) -> Response {
     let request = client.get(format!("http://{address}/prices"));
     request.header("Last-Event-ID", last_id).send().await.unwrap()
 }
 
 #[tokio::test]
 async fn an_oversized_chat_message_disconnects_only_its_sender() {
-    let address = serve(chat::router(Hub::new(100))).await;
+    let address = chat::start_server(&Chat::new()).unwrap();
     let page = client().get(format!("http://{address}")).send().await.unwrap();
     assert!(page.text().await.unwrap().contains("/room"));
 
@@ -74,10 +66,49 @@ async fn an_oversized_chat_message_disconnects_only_its_sender() {
     }
 }
 
+/// The server has a runtime of its own, which is dropped after `stop`, as when `main` returns.
+#[test]
+fn the_chat_sends_every_client_its_last_messages_and_a_close_frame_before_it_exits() {
+    let server = Builder::new_current_thread().enable_all().build().unwrap();
+    let clients = Runtime::new().unwrap();
+    let chat = Chat::new();
+    let address = server.block_on(async { chat::start_server(&chat).unwrap() });
+
+    let mut readers = Vec::new();
+    for _ in 0..20 {
+        let connecting = clients.spawn(connect_async(format!("ws://{address}/room")));
+        let connected = server.block_on(async { timeout(TIMEOUT, connecting).await.unwrap() });
+        let (socket, _) = connected.unwrap().unwrap();
+        readers.push(clients.spawn(socket.try_collect::<Vec<_>>()));
+    }
+    // This is more than the sockets can buffer, so every client is behind when the chat stops.
+    for _ in 0..50 {
+        chat.hub.publish("?".repeat(10_000).into());
+    }
+    server.block_on(chat.stop()).unwrap();
+    drop(server);
+
+    for reader in readers {
+        let messages = clients.block_on(reader).unwrap().expect("the client was cut off");
+        assert_eq!(messages[50..], ["The server says goodbye".into(), Message::Close(None)]);
+    }
+}
+
+#[tokio::test]
+async fn the_ticker_ends_its_streams_after_the_last_price_when_it_stops() {
+    let ticker = Arc::new(Ticker::new());
+    let address = ticker::start_server(&ticker).await.unwrap();
+    let response = request_prices(&client(), address, "0").await;
+
+    ticker.publish(1.0);
+    ticker.stop().await.unwrap();
+    assert_eq!(response.text().await.unwrap(), "id: 1\ndata: 1.00\n\n");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_that_keeps_reconnecting_gets_every_price_once() {
     let ticker = Arc::new(Ticker::new());
-    let address = serve(ticker::router(Arc::clone(&ticker))).await;
+    let address = ticker::start_server(&ticker).await.unwrap();
     let last_id = Arc::new(AtomicU64::new(0));
 
     let progress = Arc::clone(&last_id);
@@ -94,7 +125,7 @@ async fn a_client_that_keeps_reconnecting_gets_every_price_once() {
     let client = client();
     for _ in 0..RECONNECTS {
         let header = last_id.load(SeqCst).to_string();
-        let mut response = request_prices(&client, &address, &header).await;
+        let mut response = request_prices(&client, address, &header).await;
         let ids = ticker::read_ids(&mut response, PRICES_PER_CONNECTION).await.unwrap();
         for id in ids {
             assert_eq!(id, last_id.load(SeqCst) + 1);
@@ -108,8 +139,8 @@ async fn a_client_that_keeps_reconnecting_gets_every_price_once() {
 async fn an_unknown_event_id_does_not_hide_new_prices() {
     for last_id in ["99", "none", "-1"] {
         let ticker = Arc::new(Ticker::new());
-        let address = serve(ticker::router(Arc::clone(&ticker))).await;
-        let mut response = request_prices(&client(), &address, last_id).await;
+        let address = ticker::start_server(&ticker).await.unwrap();
+        let mut response = request_prices(&client(), address, last_id).await;
 
         ticker.publish(1.0);
         assert_eq!(ticker::read_ids(&mut response, 1).await.unwrap(), [1]);

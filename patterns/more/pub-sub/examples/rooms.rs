@@ -44,7 +44,7 @@ async fn join(
     }
 }
 
-/// Publishes the client's messages and sends it the topic's, until it disconnects.
+/// Publishes the client's messages and sends it the topic's, until either of them ends.
 async fn relay(
     mut socket: WebSocket,
     mut subscriber: Subscriber<String>,
@@ -58,7 +58,10 @@ async fn relay(
                 Some(_) => {}
                 None => return Ok(()),
             },
-            Some(Received { missed, message }) = subscriber.recv() => {
+            received = subscriber.recv() => {
+                let Some(Received { missed, message }) = received else {
+                    return socket.send(Message::Close(None)).await;
+                };
                 if missed > 0 {
                     socket.send(format!("Messages missed: {missed}").into()).await?;
                 }
