@@ -63,6 +63,10 @@ async fn read_folder(folder: &Path) -> Result<(), Box<dyn Error>> {
             let lines = lines.map_err(|error| io::Error::other(format!("{name}: {error}")))?;
             log(&format!("{name}: has {lines} lines"))
         });
+        // A finished task keeps its memory until it is joined.
+        while let Some(finished) = readers.try_join_next() {
+            finished??;
+        }
     }
     Ok(readers.join_all().await.into_iter().collect::<io::Result<()>>()?)
 }

@@ -1,4 +1,4 @@
-//! Turns the code under "In a service" on some pages into a module each, and edits a fault into it.
+//! Turns code on some pages, mostly under "In a service", into modules, and edits a fault into each.
 //!
 //! `tests/faults.rs` includes the result, so it tests the very code that a reader pastes.
 
@@ -26,6 +26,12 @@ fn main() {
         Example::of("patterns/more/scheduler")
             .insert_after("fn clean_up() {", HANG)
             .replace("ctrl_c().await?", "tokio::time::sleep(Duration::from_secs(90)).await"),
+        Example::under("patterns/semaphore", "## Run it", "semaphore")
+            .replace("[300, 500, 400, 300, 200]", "std::iter::repeat_n(1, crate::BURST)")
+            .replace("println!", "format!"),
+        Example::under("patterns/semaphore", "## Spawning with tokio's", "tokio_semaphore")
+            .replace("1..=5", "0..crate::BURST")
+            .replace("println!", "format!"),
         Example::of("patterns/more/supervisor")
             .replace("TcpStream::connect", "crate::never_connect")
             .replace("signal()", "std::future::pending::<()>()"),
@@ -40,18 +46,24 @@ const HANG: &str = "crate::hang_once().await;";
 
 struct Example {
     recipe: &'static str,
+    module: String,
     code: String,
 }
 
 impl Example {
     fn of(recipe: &'static str) -> Self {
+        let (_group, name) = recipe.rsplit_once('/').unwrap();
+        Self::under(recipe, "## In a service", name)
+    }
+
+    fn under(recipe: &'static str, heading: &str, name: &str) -> Self {
         let file = format!("../../../{recipe}/README.md");
         println!("cargo::rerun-if-changed={file}");
         let page = fs::read_to_string(file).unwrap();
-        let (_, section) = page.split_once("## In a service").expect(recipe);
+        let (_, section) = page.split_once(heading).expect(recipe);
         let block = section.split("```").find(|block| block.starts_with("rust")).unwrap();
         let (_language, code) = block.split_once('\n').unwrap();
-        Self { recipe, code: code.to_owned() }
+        Self { recipe, module: name.replace('-', "_"), code: code.to_owned() }
     }
 
     /// If the page has changed, only the tests fail to compile, and not the whole workspace.
@@ -75,8 +87,7 @@ impl Example {
 
     /// Makes the example's `main` public, and leaves it to the test to start a runtime.
     fn into_module(self) -> String {
-        let (_group, name) = self.recipe.rsplit_once('/').unwrap();
         let code = self.code.replace("#[tokio::main]", "pub").replace("\nfn main", "\npub fn main");
-        format!("pub mod {} {{\n{code}}}\n", name.replace('-', "_"))
+        format!("pub mod {} {{\n{code}}}\n", self.module)
     }
 }

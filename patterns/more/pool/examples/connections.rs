@@ -96,6 +96,8 @@ async fn serve(listener: TcpListener) -> io::Result<()> {
         // Closing then resets the connection, as a crash would.
         stream.set_zero_linger()?;
         clients.spawn(echo(stream));
+        // A finished task keeps its memory until it is joined.
+        while clients.try_join_next().is_some() {}
     }
 }
 

@@ -1,4 +1,4 @@
-//! Runs the code under "In a service" with the faults that `build.rs` has edited into them.
+//! Runs programs from the pages with the faults that `build.rs` has edited into them.
 //!
 //! Each test has a thread of its own, on which all of its tasks run.
 
@@ -10,6 +10,7 @@ use std::time::Duration;
 use axum::{Router, http::StatusCode};
 use load_balancer::LoadBalancer;
 use tokio::net::{TcpListener, TcpStream};
+use tokio::runtime::Builder;
 use tokio::time::timeout;
 
 const BURST: usize = 12_000;
@@ -49,6 +50,20 @@ fn record(line: String) {
 
 fn times_printed(expected: &str) -> usize {
     PRINTED.with_borrow(|lines| lines.iter().filter(|line| *line == expected).count())
+}
+
+/// Runs a program, and returns the most bytes that it had allocated at one time.
+fn peak_memory(program: impl Future<Output = ()>) -> u64 {
+    let runtime = Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+    let run = || runtime.block_on(async { timeout(HOUR, program).await.unwrap() });
+    allocation_counter::measure(run).bytes_max
+}
+
+#[test]
+fn the_semaphores_programs_free_their_finished_tasks_during_a_burst() {
+    let peaks =
+        [peak_memory(pages::semaphore::main()), peak_memory(pages::tokio_semaphore::main())];
+    assert!(peaks.iter().all(|&bytes| bytes < 50_000), "the peaks are {peaks:?} bytes");
 }
 
 #[tokio::test(start_paused = true)]
