@@ -6,7 +6,7 @@
 #![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
 
 mod adapter;
-mod forwarding;
+mod algorithm; // Tests start in alphabetical order, and these say best which rule is broken.
 mod message_counts;
 mod model_check;
 mod simulation;

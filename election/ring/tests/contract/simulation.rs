@@ -5,46 +5,13 @@
 
 use std::time::Duration;
 
+use election_tests::Election;
 use election_tests::simulation::{MAX_DELAY, NODE_IDS, Traced, all_agree, ms, world_with_leader};
-use election_tests::{Election, scenarios};
 use ring::{Body, Claim, Config, Message, State, Token};
 
 use crate::adapter::{Ring, config};
 
-#[test]
-fn the_highest_running_node_leads_within_the_guaranteed_time() {
-    scenarios::the_highest_running_node_leads_within_the_guaranteed_time::<Ring>();
-}
-
-#[test]
-fn there_can_be_two_leaders_but_no_token_is_used_twice() {
-    scenarios::there_can_be_two_leaders_but_no_token_is_used_twice::<Ring>();
-}
-
-#[test]
-fn fencing_tokens_protect_storage_from_a_second_leader() {
-    scenarios::fencing_tokens_protect_storage_from_a_second_leader::<Ring>();
-}
-
-#[test]
-fn the_highest_node_can_return_at_any_moment() {
-    scenarios::the_highest_node_can_return_at_any_moment::<Ring>();
-}
-
-#[test]
-fn the_last_running_node_leads() {
-    scenarios::the_last_running_node_leads::<Ring>();
-}
-
-#[test]
-fn a_disk_that_is_slower_than_every_timeout_only_delays_the_election() {
-    scenarios::a_disk_that_is_slower_than_every_timeout_only_delays_the_election::<Ring>();
-}
-
-#[test]
-fn a_follower_ignores_a_rejected_token() {
-    scenarios::a_follower_ignores_a_rejected_token::<Ring>();
-}
+election_tests::test_all_scenarios!(Ring);
 
 #[test]
 fn stray_acknowledgments_do_not_postpone_an_election() {

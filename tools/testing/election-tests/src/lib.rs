@@ -2,7 +2,8 @@
 //!
 //! A recipe's tests implement [`Election`] for a wrapper around its `State`, and pass that type to
 //! the [`scenarios`] and to the [`model_check`]. Tests that concern only one algorithm stay in its
-//! recipe, and can use the [`simulation`] directly. The real nodes are tested by [`variants`].
+//! recipe, and can use the [`simulation`] directly. The real nodes are tested by [`nodes`]
+//! and [`variants`].
 
 use std::fmt::Debug;
 use std::hash::Hash;
@@ -11,6 +12,7 @@ use std::time::Duration;
 use simnet::NodeId;
 
 pub mod model_check;
+pub mod nodes;
 pub mod scenarios;
 pub mod simulation;
 pub mod variants;

@@ -1,7 +1,6 @@
 //! The simulated scenarios that every election must pass.
 //!
-//! Each function panics if the election fails it. A recipe calls it from a test of the same name,
-//! so a new scenario needs a test in both recipes. `seeds` repeats a scenario with many seeds.
+//! Each function panics if the election fails it. `seeds` repeats a scenario with many seeds.
 
 use std::collections::BTreeMap;
 
@@ -12,6 +11,28 @@ use crate::simulation::{
     MAX_DELAY, Machine, NODE_IDS, assert_stable_for, ms, new_world, own_token, run_until_agreed,
     world_with_leader,
 };
+
+/// Defines a test for each of the scenarios, so a new one has to be listed here.
+#[macro_export]
+macro_rules! test_all_scenarios {
+    ($election:ty) => {
+        $crate::test_all_scenarios!($election:
+            the_highest_running_node_leads_within_the_guaranteed_time
+            there_can_be_two_leaders_but_no_token_is_used_twice
+            fencing_tokens_protect_storage_from_a_second_leader
+            the_highest_node_can_return_at_any_moment
+            the_last_running_node_leads
+            a_disk_that_is_slower_than_every_timeout_only_delays_the_election
+            a_follower_ignores_a_rejected_token
+        );
+    };
+    ($election:ty: $($scenario:ident)*) => {$(
+        #[test]
+        fn $scenario() {
+            $crate::scenarios::$scenario::<$election>();
+        }
+    )*};
+}
 
 pub fn the_highest_running_node_leads_within_the_guaranteed_time<E: Election>() {
     seeds(200, |seed| {

@@ -119,10 +119,12 @@ pub fn all_agree<E: Election>(world: &World<Machine<E>>) -> bool {
 
 pub(crate) fn run_until_agreed<E: Election>(world: &mut World<Machine<E>>) {
     let took = world.run_until_condition(E::RECOVERY_TIME, all_agree);
-    assert!(took.is_some(), "no agreement within {} message delays", E::RECOVERY_DELAYS);
+    assert!(took.is_some(), "the nodes do not agree on the highest running node in time");
 }
 
 /// Runs the world for `time`, and panics if the nodes disagree after any event.
 pub fn assert_stable_for<E: Election>(world: &mut World<Machine<E>>, time: Duration) {
-    world.run_until(world.now() + time, |world| assert!(all_agree(world), "the leader changed"));
+    world.run_until(world.now() + time, |world| {
+        assert!(all_agree(world), "a healthy leader was lost");
+    });
 }

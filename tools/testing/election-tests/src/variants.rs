@@ -20,7 +20,7 @@ use crate::Election;
 use crate::simulation::{MAX_DELAY, ms};
 
 /// A variant's `Node`, which documents the methods in full.
-pub trait Variant<E: Election> {
+pub trait Variant<E: Election>: Send + Sync + 'static {
     /// Starts node `id` of `cluster`, with timeouts for messages that take at most [`MAX_DELAY`].
     fn start<S: Future<Output = ()> + Send + 'static>(
         id: NodeId,
@@ -128,7 +128,7 @@ impl<E: Election, V: Variant<E>> Cluster<E, V> {
 
             advance(self.time_to_next_deadline().min(MAX_DELAY)).await;
             self.check().await;
-            assert!(Instant::now() <= deadline, "no agreement within the guaranteed time");
+            assert!(Instant::now() <= deadline, "the highest running node is not elected in time");
         }
     }
 

@@ -1,4 +1,4 @@
-//! Tests of how claims travel around the ring when nodes have crashed.
+//! Tests of how claims travel around the ring, and past crashed nodes.
 //!
 //! A claim is the message with which a node runs for leader, and which the leader repeats as its
 //! heartbeat. Each node forwards it to its successor, and skips one that does not acknowledge it.
@@ -9,6 +9,20 @@ use election_tests::simulation::{assert_stable_for, ms, world_with_leader};
 use ring::{Body, Claim, Message, State, Token};
 
 use crate::adapter::{Ring, config};
+
+/// Returns the recipients and the bodies of what node 2 of three sends when it gets a claim.
+fn replies_to(claim: Claim) -> Vec<(u64, Body)> {
+    let mut state = State::new(config(2, &[1, 2, 3], ms(2)), 0);
+    state.receive(ms(0), Message { from: 1, to: 2, body: Body::Claim(claim) });
+    state.take_messages().iter().map(|message| (message.to, message.body)).collect()
+}
+
+#[test]
+fn a_claim_is_acknowledged_and_forwarded_or_replaced_by_that_of_a_higher_node() {
+    let claim = |id| Claim { token: Token { epoch: 7, id }, elected: false, sequence: 1 };
+    assert_eq!(replies_to(claim(3)), [(1, Body::Ack), (3, Body::Claim(claim(3)))]);
+    assert_eq!(replies_to(claim(1)), [(1, Body::Ack), (3, Body::Claim(claim(2)))]);
+}
 
 #[test]
 fn the_claim_of_a_crashed_leader_stops_circling() {
@@ -60,4 +74,16 @@ fn waiting_for_an_acknowledgment_does_not_delay_the_next_claim() {
     state.tick(ms(0));
     state.tick(ms(17));
     assert_eq!(state.deadline(), ms(18));
+}
+
+#[test]
+fn the_last_running_node_of_a_large_ring_wins_within_three_election_timeouts() {
+    let cluster: Vec<_> = (1..=100).collect();
+    let config = config(1, &cluster, ms(2));
+    let limit = 3 * config.election_timeout;
+    let mut state = State::new(config, 0);
+    while state.take_epoch_to_save().is_none() {
+        assert!(state.deadline() <= limit, "it is still skipping crashed nodes");
+        state.tick(state.deadline());
+    }
 }
