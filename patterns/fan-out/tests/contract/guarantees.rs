@@ -41,6 +41,13 @@ async fn as_many_items_run_at_once_as_the_limit_allows() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn no_result_is_lost_when_many_items_finish_at_once() {
+    // As a task, the caller runs only after all the workers that the timer has woken.
+    let task = tokio::spawn(fan_out(vec![1; 10_000], usize::MAX, sleep_seconds));
+    assert_eq!(finish(task).await.unwrap().len(), 10_000);
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_size_hint_of_the_items_does_not_lower_the_limit() {
     // The lower bound of its `size_hint` is 1, but it has four items.
     let items = [1].into_iter().chain([1, 1, 0, 1].into_iter().filter(|seconds| *seconds > 0));

@@ -96,12 +96,15 @@ async fn a_batch_is_due_when_its_first_item_is_old_enough() {
 #[tokio::test(start_paused = true)]
 async fn a_consumer_that_was_busy_gets_the_whole_backlog_at_once() {
     let (batcher, mut batches) = with_limits(NO_LIMIT, NO_LIMIT);
-    for item in 1..=3 {
+    // This is more than tokio lets a task receive in one poll.
+    for item in 0..1_000 {
         batcher.try_add(item).unwrap();
         advance(SECOND * 2).await;
     }
 
-    assert_ready_eq!(spawn(batches.next()).poll(), Some(vec![1, 2, 3]));
+    let start = Instant::now();
+    assert_eq!(next(&mut batches).await.unwrap().len(), 1_000, "the backlog was cut short");
+    assert_eq!(start.elapsed(), Duration::ZERO);
 }
 
 #[tokio::test(start_paused = true)]
