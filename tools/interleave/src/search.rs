@@ -29,7 +29,9 @@ pub(crate) mod random;
 pub(crate) mod shrink;
 pub(crate) mod systematic;
 
-use std::time::Instant;
+use std::fmt::Debug;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use crate::executor::Executor;
 pub use crate::executor::Scenario;
@@ -101,6 +103,24 @@ pub fn explore(config: &Config, scenario: &Scenario) -> Outcome {
         Ending::TimedOut => Outcome::TooSlow,
         _ => Outcome::Failed(failure::explain(config, executor, *run)),
     })
+}
+
+/// Runs one of many random programs under the default schedule and one random schedule.
+///
+/// # Panics
+///
+/// Panics with the failure, its trace and the program unless both runs pass.
+#[track_caller]
+pub fn spot_check<P: Clone + Debug + Send + Sync + 'static>(seed: usize, program: P, run: fn(P)) {
+    let description = format!("seed {seed}: {program:?}");
+    let scenario: Scenario = Arc::new(move || run(program.clone()));
+    let budget = Duration::ZERO;
+    let config = Config { seed, budget, run_timeout: Duration::MAX, ..Config::default() };
+    match explore(&config, &scenario) {
+        Outcome::Random { .. } | Outcome::SingleThreaded => {}
+        Outcome::Failed(schedule) => panic!("{}\n\n{schedule}\n{description}", schedule.message()),
+        outcome => panic!("{outcome:?}\n{description}"),
+    }
 }
 
 /// Searches until a run does not pass, which is then the error. Once the usual length of a run is

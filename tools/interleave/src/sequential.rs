@@ -14,6 +14,7 @@ mod program;
 
 use std::fmt::Debug;
 use std::hash::Hash;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
@@ -21,6 +22,7 @@ use std::time::Duration;
 use crate::check::{explain, sample};
 use crate::environment;
 use crate::executor::Scenario;
+use crate::models::panics::{catch_unwind, resume_unwind};
 use crate::priorities::Rng;
 pub use callers::Caller;
 use program::Program;
@@ -58,6 +60,16 @@ pub trait Model: Clone + Debug + Eq + Hash + Send + Sync + 'static {
     /// that no longer changes the model.
     fn poll(&mut self, thread: usize, call: Self::Call) -> Poll<Self::Output>;
 
+    /// States the rule that is broken if `call` gets a wrong `output`, or is wrongly blocked
+    /// (`None`). The program has been shrunk, so each of the `calls` so far is part of the cause.
+    fn rule(
+        _call: Self::Call,
+        _output: Option<Self::Output>,
+        _calls: &[Self::Call],
+    ) -> &'static str {
+        "the model does not allow that"
+    }
+
     /// Returns whether a call begins by dropping the future of the thread's previous call, as a
     /// timeout does. Any other call waits until the previous one has returned.
     fn cancels(_call: Self::Call) -> bool {
@@ -82,6 +94,14 @@ pub trait Model: Clone + Debug + Eq + Hash + Send + Sync + 'static {
     fn accept_race(&mut self, _thread: usize, _call: Self::Call, _output: Self::Output) -> bool {
         false
     }
+}
+
+/// Drops a guard by panicking, without printing a message, and catches the panic.
+pub fn panic_while_holding<G>(guard: G) {
+    let _ = catch_unwind(AssertUnwindSafe(|| {
+        let _guard = guard;
+        resume_unwind(Box::new(()));
+    }));
 }
 
 /// Checks that a type behaves like its model in 300 random programs, or in 10,000 if
@@ -126,8 +146,9 @@ pub fn follows<M: Model, T: Clone + Send + 'static>(
         // The short parts come last, where they stay on the screen.
         let schedule = explain(scenario(&program), run);
         panic!(
-            "program {number} fails, and has been shrunk. The trace:\n\n{}\n\n\
+            "{}\n\nProgram {number} fails, and has been shrunk. The trace:\n\n{}\n\n\
              The program:\n\n{program}\nThe calls:\n\n{}\n",
+            schedule.message(),
             schedule.trace(),
             schedule.notes(),
         );

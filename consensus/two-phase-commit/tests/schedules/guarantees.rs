@@ -49,7 +49,7 @@ fn recovery_does_not_abort_a_transaction_that_is_about_to_commit() {
         coordinator.commit([bank.operation("-9")]).unwrap();
 
         calm(|| {
-            assert_eq!(balance(&bank), 91);
+            assert_eq!(balance(&bank), 91, "a committed transaction was not applied");
             drop(coordinator);
         });
     });
@@ -92,7 +92,7 @@ fn when_the_log_fails_every_caller_gets_an_error_and_no_participant_is_told_an_o
             assert_eq!(other.join().unwrap(), Err(CommitError::LogFailed));
             // The commit record may or may not be on disk, so recovery must not decide either.
             thread::sleep(Duration::from_secs(3));
-            assert_eq!(balance(&bank), 100);
+            assert_eq!(balance(&bank), 100, "it was applied without a commit record on disk");
             assert!(!bank.in_doubt().unwrap().is_empty());
             drop(coordinator);
         });

@@ -44,7 +44,7 @@ fn commit(coordinator: &Coordinator, world: &Shared, stores: &[Arc<Store>]) -> O
     let mut world = world.lock();
     assert!(!was_stopped || asked.get().is_none(), "it is prepared although the log has failed");
     if result == Err(CommitError::LogFailed) {
-        assert!(world.has_log_failed);
+        assert!(world.has_log_failed, "`LogFailed` is returned although the log works");
         world.is_failure_reported = true;
         return None;
     }
@@ -52,9 +52,10 @@ fn commit(coordinator: &Coordinator, world: &Shared, stores: &[Arc<Store>]) -> O
     let known = &world.transactions[&tx];
     assert!(known.told.is_superset(&known.voted_yes), "a participant has not been told");
     if let Err(CommitError::Aborted { participant, reason }) = result {
-        assert_eq!(reason, *refusal.borrow());
-        assert!(participant == last_asked && !known.voted_yes.contains(&participant));
-        assert_eq!(world.commit_record(tx), None);
+        assert_eq!(reason, *refusal.borrow(), "an abort does not give the reason of the vote");
+        let has_refused = participant == last_asked && !known.voted_yes.contains(&participant);
+        assert!(has_refused, "an abort does not name the participant that refused");
+        assert_eq!(world.commit_record(tx), None, "an aborted transaction has a commit record");
     } else {
         assert!(world.is_committed(tx), "`Ok` is returned before the record is synced");
     }
@@ -96,7 +97,12 @@ fn recover(world: &Shared, stores: &[Arc<Store>]) {
     let world = world.lock();
     for (&tx, known) in &world.transactions {
         assert!(known.in_doubt.is_empty(), "a restart leaves a transaction in doubt");
-        assert_eq!(world.records.contains(&Record::Ended(tx)), world.is_committed(tx));
+        let is_ended = world.records.contains(&Record::Ended(tx));
+        assert_eq!(
+            is_ended,
+            world.is_committed(tx),
+            "a restart must end all commits, and only those"
+        );
     }
 }
 

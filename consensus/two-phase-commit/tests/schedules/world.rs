@@ -120,7 +120,11 @@ impl Log for Shared {
         let mut world = self.lock();
         if let Record::Committed(tx, ids) = record {
             let Transaction { participants, voted_yes, is_aborted, .. } = &world.transactions[tx];
-            assert!(ids == participants && ids == voted_yes && !is_aborted, "{record:?} is wrong");
+            assert!(
+                ids == participants && ids == voted_yes,
+                "it commits without a yes from everyone"
+            );
+            assert!(!is_aborted, "it commits after a participant was told to abort");
         }
         if let Record::Ended(tx) = record {
             assert!(world.transactions[tx].in_doubt.is_empty(), "it is ended while in doubt");
@@ -155,11 +159,11 @@ impl Store {
     pub(crate) fn prepare(&self, tx: TxId, all: &[ParticipantId]) -> Result<(), PrepareError> {
         let mut world = self.world.lock();
         let is_recorded = world.records[..world.synced].contains(&Record::Opened(tx.epoch));
-        assert!(is_recorded, "the epoch is not on disk");
+        assert!(is_recorded, "it is prepared before its epoch is on disk");
         let transaction = world.transaction(tx);
         transaction.participants.extend(all);
         let earlier = transaction.participants.range(..self.id);
-        assert!(earlier.eq(&transaction.voted_yes), "it is prepared out of turn");
+        assert!(earlier.eq(&transaction.voted_yes), "it is prepared out of order, or after a no");
         drop(world);
 
         let reply = self.call(|world| {

@@ -59,10 +59,10 @@ fn every_message_is_received_or_counted_as_missed() {
 
         let mut previous = 0;
         for (missed, number) in reader.join().unwrap() {
-            assert_eq!(number, previous + missed + 1);
+            assert_eq!(number, previous + missed + 1, "the number of missed messages is wrong");
             previous = number;
         }
-        assert_eq!(previous, 3);
+        assert_eq!(previous, 3, "the latest message was missed");
     });
     assert!(schedules > 10);
 }

@@ -81,6 +81,20 @@ impl<const HAS_TASK: bool> Model for LossyHub<HAS_TASK> {
         call == Cancel
     }
 
+    fn rule(call: Call, output: Option<Output>, calls: &[Call]) -> &'static str {
+        match (call, output) {
+            (Recv, None) => "a waiting subscriber is woken by a message, and when the hub closes",
+            (_, None) => "only `recv` may wait",
+            (SubscriberCount, _) => "a subscriber counts from `subscribe` until it is dropped",
+            (Len, _) => "at most `capacity` messages wait, and only those since `subscribe`",
+            (_, Some(Output::Closed)) => {
+                "a subscriber ends only after `close` and its last message"
+            }
+            _ if calls.contains(&Close) => "`close` delivers what is left, and rejects the rest",
+            _ => "a subscriber gets its newest `capacity` messages in order, and the number missed",
+        }
+    }
+
     fn poll(&mut self, thread: usize, call: Call) -> Poll<Output> {
         match call {
             Subscribe => self.subscribers[thread] = Some(Subscriber::default()),

@@ -1,8 +1,6 @@
 //! Runs random programs on `super::variant`, and compares what happens with `super::Model`.
 
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-
-use interleave::sequential::{Caller, follows};
+use interleave::sequential::{Caller, follows, panic_while_holding};
 
 use super::Model;
 use super::variant::{Hub, Received, TryRecvError};
@@ -38,12 +36,4 @@ fn make_calls(hub: &Hub<u8>, caller: Caller<Model>) {
         }
         Output::Done
     });
-}
-
-/// Panics with `resume_unwind`, which does not print a message.
-fn panic_while_holding<G>(guard: G) {
-    let _ = catch_unwind(AssertUnwindSafe(|| {
-        let _guard = guard;
-        resume_unwind(Box::new(()));
-    }));
 }

@@ -134,7 +134,8 @@ impl World {
                 assert!(state.failed.is_empty() || has_workers, "{event:?} after a failure");
                 assert!(state.has_more_items(), "{event:?} after the end or a stop");
                 assert!(state.running.len() < limit, "{event:?} exceeds the limit");
-                assert_eq!(item, state.pushed.front().copied().unwrap_or(state.input.start));
+                let next = state.pushed.front().copied().unwrap_or(state.input.start);
+                assert_eq!(item, next, "an item is read before it can start, or out of order");
                 if event == Start(item) {
                     state.pushed.pop_front().or_else(|| state.input.next());
                     state.started.push(item);
@@ -147,7 +148,11 @@ impl World {
             }
             Finish(item) => state.running.retain(|other| *other != item),
             Handle(item) => {
-                assert_eq!(state.unhandled.pop_front(), Some(item));
+                assert_eq!(
+                    state.unhandled.pop_front(),
+                    Some(item),
+                    "results are handled out of order"
+                );
                 state.running.retain(|other| *other != item);
             }
             Signal => {}
@@ -217,7 +222,7 @@ fn check_that_it_has_to_wait(world: &World) {
     assert!(state.running.iter().all(|item| !is_open[item % ITEMS]), "an outcome is not noticed");
     assert!(
         state.running.len() == world.program.limit || !state.has_more_items(),
-        "a slot is idle"
+        "an item waits although fewer than `limit` run"
     );
 }
 
@@ -231,10 +236,11 @@ async fn call_and_check(world: &Arc<World>) {
     match outcome {
         Ok(results) => {
             assert!(state.running.is_empty() && !state.has_more_items(), "it returns too early");
-            assert!(results.is_none_or(|results| results == state.started), "wrong results");
+            let is_complete = results.is_none_or(|results| results == state.started);
+            assert!(is_complete, "each item must have one result, in item order");
         }
         Err(item) if world.program.api == Api::Lock => assert!(state.failed.contains(&item)),
-        Err(item) => assert_eq!(state.failed.first(), Some(&item)),
+        Err(item) => assert_eq!(state.failed.first(), Some(&item), "the first failure must count"),
     }
 }
 

@@ -35,7 +35,7 @@ fn every_item_has_a_result_and_the_limit_holds() {
                 item
             }
         }));
-        assert_eq!(results, [1, 2, 3]);
+        assert_eq!(results, [1, 2, 3], "each item must have one result, in item order");
     });
 }
 

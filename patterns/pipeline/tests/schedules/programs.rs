@@ -6,9 +6,8 @@
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::thread::{self, Scope};
-use std::time::Duration;
 
-use interleave::search::{Config, Outcome, Scenario, explore};
+use interleave::search::spot_check;
 use parking_lot::{Condvar, Mutex};
 
 use super::stage;
@@ -19,21 +18,7 @@ use Fate::{Fail, Panic, Succeed};
 #[test]
 fn random_programs_keep_the_guarantees() {
     for seed in 0..500 {
-        let scenario: Scenario = Arc::new(move || run(Program::random(seed)));
-        // Without a budget, the checker tries the default schedule and one random one.
-        let config = Config {
-            seed,
-            budget: Duration::ZERO,
-            run_timeout: Duration::MAX,
-            ..Config::default()
-        };
-        match explore(&config, &scenario) {
-            Outcome::Random { .. } => {}
-            Outcome::Failed(schedule) => {
-                panic!("{schedule}\nseed {seed}: {:?}", Program::random(seed))
-            }
-            outcome => panic!("seed {seed}: {outcome:?}"),
-        }
+        spot_check(seed, Program::random(seed), run);
     }
 }
 
@@ -53,7 +38,7 @@ enum Fate {
     Panic,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Program {
     limits: Limits,
     /// The number of items in the input.
@@ -203,7 +188,8 @@ fn consume<'scope>(scope: &'scope Scope<'scope, '_>, world: &Arc<World>) {
             });
         let has_ended = index == length && fates.iter().all(|fate| *fate == Succeed);
         let is_due = index <= world.program.last() && !has_ended;
-        assert_eq!(result, is_due.then(|| (fates[index], index)));
+        let expected = is_due.then(|| (fates[index], index));
+        assert_eq!(result, expected, "results come in input order, and end at the first failure");
         assert!(!has_ended || Arc::strong_count(world) == 2, "a thread outlives the results");
     }
     world.wait_for_release(DropStage);
@@ -239,7 +225,10 @@ fn check(world: &Arc<World>, before: &Log) -> Log {
 
     for call in &log.begun[before.begun.len()..] {
         let (Read(index) | Work(index)) = *call else { continue };
-        assert!(program.cutoff(before).is_none_or(|cutoff| index < cutoff), "{call:?} is too late");
+        assert!(
+            program.cutoff(before).is_none_or(|cutoff| index < cutoff),
+            "{call:?} starts after a failure or a drop"
+        );
     }
 
     let cutoff = program.cutoff(&log);

@@ -70,6 +70,18 @@ impl<const HAS_TASK: bool> Model for FairBucket<HAS_TASK> {
         call == Cancel
     }
 
+    fn rule(call: Call, output: Option<Output>, calls: &[Call]) -> &'static str {
+        let has_pause = calls.iter().any(|call| matches!(call, Pause { .. }));
+        match (call, output) {
+            _ if has_pause => "a pause admits no call until its latest end, and no burst after it",
+            _ if calls.contains(&Cancel) => "a cancelled call takes no tokens, and delays no other",
+            (_, None) => "a waiter is served as soon as its tokens have been earned",
+            (_, Some(Output::RetryAfter(_))) => "`retry_after` is when the tokens will be free",
+            (Available, _) => "the bucket holds the unclaimed tokens earned, at most the burst",
+            _ => "a caller gets only tokens that were earned, and that no earlier waiter needs",
+        }
+    }
+
     fn poll(&mut self, thread: usize, call: Call) -> Poll<Output> {
         let claimed: u32 = self.claims.iter().chain(&self.stale_claims).sum();
         match call {

@@ -6,10 +6,10 @@
 //!
 //! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Arc, Barrier};
 use std::thread::{self, JoinHandle};
 
+use interleave::sequential::panic_while_holding;
 use interleave::{calm, holds, steps, until_others_wait};
 
 use super::variant::RwLock;
@@ -47,7 +47,7 @@ fn a_write_overlaps_neither_a_read_nor_another_write() {
         let letters = lock.read();
         let before = letters.clone();
         thread::yield_now();
-        assert_eq!(*letters, before);
+        assert_eq!(*letters, before, "a write happened during a read");
         drop(letters);
 
         let mut letters = lock.write();
@@ -57,7 +57,7 @@ fn a_write_overlaps_neither_a_read_nor_another_write() {
         drop(letters);
 
         writer.join().unwrap();
-        assert_eq!(lock.read().len(), 2);
+        assert_eq!(lock.read().len(), 2, "a write was lost");
     });
     assert!(schedules > 20);
 }
@@ -148,10 +148,7 @@ fn the_waiters_keep_their_order_after_a_writer_panics() {
         let first = enqueue(|| spawn_writer(&lock, 'a'));
         let second = enqueue(|| spawn_writer(&lock, 'b'));
 
-        let _ = catch_unwind(AssertUnwindSafe(|| {
-            let _guard = guard;
-            resume_unwind(Box::new(()));
-        }));
+        panic_while_holding(guard);
 
         assert_eq!(reader.join().unwrap(), "");
         first.join().unwrap();

@@ -37,16 +37,35 @@ fn no_more_permits_are_in_use_than_the_total() {
         let use_two = move |semaphore: Semaphore| {
             let _permit = semaphore.acquire_many_blocking(2);
             let others = in_use.fetch_add(2, SeqCst);
-            assert_eq!(others, 0);
+            assert_eq!(others, 0, "more permits are in use than exist");
             in_use.fetch_sub(2, SeqCst);
         };
 
         let other = spawn(&semaphore, use_two.clone());
         use_two(semaphore.clone());
         other.join().unwrap();
-        assert_eq!(semaphore.available_permits(), 3);
+        assert_eq!(semaphore.available_permits(), 3, "a permit was lost or released twice");
     });
     assert!(schedules > 10);
+}
+
+#[test]
+fn a_newcomer_does_not_overtake_a_waiter() {
+    holds(0, || {
+        let semaphore = Semaphore::new(2);
+        let held = semaphore.try_acquire();
+        let context = &mut Context::from_waker(Waker::noop());
+        let mut waiter = pin!(semaphore.acquire_many(2));
+        let mut newcomer = pin!(semaphore.acquire());
+        assert!(waiter.as_mut().poll(context).is_pending(), "more permits are in use than exist");
+
+        assert!(newcomer.as_mut().poll(context).is_pending(), "a newcomer took a waiter's permit");
+        assert!(semaphore.try_acquire().is_err(), "`try_acquire` took a waiter's permit");
+
+        drop(held);
+        assert!(newcomer.poll(context).is_pending(), "a release served the newcomer first");
+        assert!(waiter.poll(context).is_ready(), "a release did not reach the first waiter");
+    });
 }
 
 #[test]
@@ -71,7 +90,7 @@ fn a_release_that_races_with_a_cancellation_reaches_the_other_waiter() {
         drop(held);
         cancelled.join().unwrap();
         waiter.join().unwrap();
-        assert_eq!(semaphore.available_permits(), 1);
+        assert_eq!(semaphore.available_permits(), 1, "a permit was lost or released twice");
     });
     assert!(schedules > 50);
 }
@@ -113,7 +132,7 @@ fn a_failed_attempt_keeps_no_permits() {
         drop(semaphore.try_acquire_many(2));
 
         other.join().unwrap();
-        assert_eq!(semaphore.available_permits(), 2);
+        assert_eq!(semaphore.available_permits(), 2, "a permit was lost or released twice");
     });
     assert!(schedules > 2);
 }

@@ -7,10 +7,9 @@
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::thread;
-use std::time::Duration;
 
 use interleave::block_on;
-use interleave::search::{Config, Outcome, Scenario, explore};
+use interleave::search::spot_check;
 use parking_lot::{Condvar, Mutex};
 
 use super::variant::{Limits, Pool};
@@ -19,21 +18,7 @@ use Event::{Accepted, Call, DropPool, Dropped, Finish, Joined, Refused, Start, W
 #[test]
 fn random_programs_keep_the_guarantees() {
     for seed in 0..300 {
-        let scenario: Scenario = Arc::new(move || run(Program::random(seed)));
-        // Without a budget, the checker tries the default schedule and one random one.
-        let config = Config {
-            seed,
-            budget: Duration::ZERO,
-            run_timeout: Duration::MAX,
-            ..Config::default()
-        };
-        match explore(&config, &scenario) {
-            Outcome::Random { .. } => {}
-            Outcome::Failed(schedule) => {
-                panic!("{schedule}\nseed {seed}: {:?}", Program::random(seed))
-            }
-            outcome => panic!("seed {seed}: {outcome:?}"),
-        }
+        spot_check(seed, Program::random(seed), run);
     }
 }
 
@@ -76,7 +61,7 @@ struct Job {
     is_nested: bool,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Program {
     limits: Limits,
     jobs: Vec<Job>,
@@ -151,7 +136,8 @@ fn run(program: Program) {
         if round.is_empty() {
             // The pool catches an assertion that fails in a job, so that only shows here.
             let has = |event| log.events.contains(&event);
-            assert!((0..jobs.len()).all(|job| has(Accepted(job)) == has(Finish(job))));
+            let all_ran = (0..jobs.len()).all(|job| has(Accepted(job)) == has(Finish(job)));
+            assert!(all_ran, "a job was lost, or could wait for its own pool without a panic");
             return;
         }
         log.waiting.retain(|event| !round.contains(&event));
@@ -183,7 +169,8 @@ fn call(world: &Arc<World>, index: usize, pool: Pool) {
         Method::Submit => Ok(Some(pool.submit(job))),
         Method::TrySubmit => pool.try_submit(job).map(Some),
     }));
-    assert_eq!(reply.is_err(), is_nested && method != Method::TrySubmit);
+    let could_deadlock = is_nested && method != Method::TrySubmit;
+    assert_eq!(reply.is_err(), could_deadlock, "only a job of the pool panics in `submit`");
     let accepted = reply.ok().and_then(Result::ok);
     world.record(if accepted.is_some() { Accepted(index) } else { Refused(index) });
 
@@ -205,7 +192,8 @@ fn call(world: &Arc<World>, index: usize, pool: Pool) {
     assert_eq!(result.is_err(), is_nested, "only a job of the pool panics when it waits");
     if let Ok(result) = result {
         let result = result.map_err(|payload| *payload.downcast().unwrap());
-        assert_eq!(result, if panics { Err(index) } else { Ok(index) });
+        let expected = if panics { Err(index) } else { Ok(index) };
+        assert_eq!(result, expected, "a handle returns the result or the panic of its job");
     }
     world.record(Joined(index));
 }
@@ -224,7 +212,7 @@ fn check(world: &World) {
     let running = count(&|job| has(Start(job)) && !has(Finish(job)));
     let waiting = count(&|job| has(Accepted(job)) && !has(Start(job)));
     assert!(running <= limits.workers, "too many jobs run at once");
-    assert!(waiting <= limits.capacity, "too many jobs wait");
+    assert!(waiting <= limits.capacity, "more jobs wait than the capacity");
     assert!(waiting == 0 || running == limits.workers, "a job waits although a worker is idle");
 
     for (job, &Job { method, is_nested, .. }) in jobs.iter().enumerate() {

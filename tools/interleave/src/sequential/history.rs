@@ -42,7 +42,7 @@ enum Status<C, O> {
     Ready(O),
 }
 
-/// Returns a description of the first event that no order explains, if there is one.
+/// Describes the first event that no order explains, and the rule that it breaks.
 pub(super) fn unexplained<M: Model>(model: &M, events: &[Event<M>]) -> Option<String> {
     let start = State { position: 0, model: model.clone(), threads: THREADS.map(|_| Status::Idle) };
     let dead_ends = vec![HashSet::new(); events.len()];
@@ -53,12 +53,22 @@ pub(super) fn unexplained<M: Model>(model: &M, events: &[Event<M>]) -> Option<St
 
     let State { position, threads, .. } = search.furthest;
     let round = 1 + events[..position].iter().filter(|event| event.ends_round()).count();
+    let rule = |culprit, output| {
+        let calls = || events[..position].iter().filter_map(Event::call);
+        let (_, call) =
+            calls().rfind(|(thread, _)| *thread == culprit).expect("it has made a call");
+        M::rule(call, output, &calls().map(|(_, call)| call).collect::<Vec<_>>())
+    };
     if let Event::Returns { thread, output } = events[position] {
-        return Some(format!("{} gets {output:?} in round {round}", THREADS[thread]));
+        let rule = rule(thread, Some(output));
+        return Some(format!("{} gets {output:?} in round {round}, but {rule}", THREADS[thread]));
     }
-    let blocked = THREADS.iter().zip(threads).filter(|(_, status)| *status != Status::Idle);
-    let names: Vec<_> = blocked.map(|(name, _)| *name).collect();
-    Some(format!("round {round} leaves {} blocked", names.join(" and ")))
+
+    // Other threads may be blocked rightly, so this prefers one whose call returns in the model.
+    let ready = threads.iter().position(|status| matches!(status, Status::Ready(_)));
+    let blocked = threads.iter().position(|status| *status != Status::Idle);
+    let thread = ready.or(blocked).expect("a round without blocked threads can always end");
+    Some(format!("round {round} leaves {} blocked, but {}", THREADS[thread], rule(thread, None)))
 }
 
 struct Search<'a, M: Model> {
@@ -174,6 +184,12 @@ impl<M: Model> State<M> {
 }
 
 impl<M: Model> Event<M> {
+    /// Returns the thread and its call, if this is the start of one.
+    fn call(&self) -> Option<(usize, M::Call)> {
+        let Self::Calls { thread, call } = *self else { return None };
+        Some((thread, call))
+    }
+
     fn ends_round(&self) -> bool {
         matches!(self, Self::RoundEnds)
     }
