@@ -14,9 +14,9 @@ use std::{mem, thread};
 use shuttle::scheduler::{Task, TaskId};
 use shuttle::{FailurePersistence, MaxSteps};
 
-use crate::models::{self, panics};
+use crate::models::{self, panics, turns};
 use crate::plan::Plan;
-use crate::record::Mode;
+use crate::record::{self, Mode};
 use crate::run::{Ending, Request, Rules, Run};
 use crate::scheduler::Scheduler;
 use crate::tasks;
@@ -164,6 +164,13 @@ impl<S: Strategy> Batch<S> {
             self.failed = Some(run);
         }
     }
+}
+
+/// Fails the run. Shuttle prints a line for every panic, so this panics only for a trace.
+pub(crate) fn fail_quietly(message: String) {
+    assert!(!record::is_recording(), "{message}");
+    with_scheduler(|scheduler| scheduler.fail(message));
+    turns::end_run();
 }
 
 fn with_scheduler<R>(call: impl FnOnce(&mut Scheduler) -> R) -> R {

@@ -114,6 +114,11 @@ impl Scheduler {
         run
     }
 
+    /// Marks the run as failed, however it ends.
+    pub(crate) fn fail(&mut self, message: String) {
+        self.run.ending = Ending::Failed(message);
+    }
+
     pub(crate) fn random_number(&mut self) -> u64 {
         self.rng.next()
     }

@@ -86,7 +86,7 @@ fn when_the_log_fails_every_caller_gets_an_error_and_no_participant_is_told_an_o
         };
 
         let other = thread::spawn(deposit());
-        assert_eq!(deposit()(), Err(CommitError::LogFailed));
+        assert_eq!(deposit()(), Err(CommitError::LogFailed), "`Ok` needs a commit record on disk");
 
         calm(|| {
             assert_eq!(other.join().unwrap(), Err(CommitError::LogFailed));

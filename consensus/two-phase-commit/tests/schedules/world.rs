@@ -102,7 +102,7 @@ pub(crate) struct Shared(pub(crate) Arc<Mutex<World>>);
 
 impl Shared {
     pub(crate) fn lock(&self) -> MutexGuard<'_, World> {
-        self.0.lock().expect("an assertion has failed on another thread: replay to see it")
+        self.0.lock().expect("a rule was broken earlier: see the line of the trace that `panics`")
     }
 }
 

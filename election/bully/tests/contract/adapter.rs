@@ -19,7 +19,9 @@ impl Election for Bully {
     type Message = Message;
     type Token = Token;
 
-    const RECOVERY_DELAYS: u32 = crate::RECOVERY_DELAYS;
+    /// With the timeouts of `config`, there is a leader within this many message delays after
+    /// the last fault. That is less than the README guarantees for any timeouts.
+    const RECOVERY_DELAYS: u32 = 22;
 
     fn new(id: NodeId, cluster: &[NodeId], max_delay: Duration, saved: u64) -> Self {
         Self(State::new(config(id, cluster, max_delay), saved))

@@ -91,7 +91,10 @@ impl<const HAS_TASK: bool> Model for LossyHub<HAS_TASK> {
                 "a subscriber ends only after `close` and its last message"
             }
             _ if calls.contains(&Close) => "`close` delivers what is left, and rejects the rest",
-            _ => "a subscriber gets its newest `capacity` messages in order, and the number missed",
+            _ => {
+                "a subscriber gets the messages since `subscribe` in order, and if more than \
+                  `capacity` wait, it misses the oldest and is told how many"
+            }
         }
     }
 

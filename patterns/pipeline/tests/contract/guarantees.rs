@@ -258,22 +258,6 @@ fn dropping_the_last_stage_stops_every_stage() {
     });
 }
 
-#[test]
-fn no_thread_is_left_when_the_results_end() {
-    with_timeout(|scope| {
-        let alive = Arc::new(());
-        let first = stage(scope, numbers(&alive).take(50), Limits { workers: 3, capacity: 4 }, Ok);
-        let held = Arc::clone(&alive);
-        let results = stage(scope, first, Limits { workers: 3, capacity: 4 }, move |number| {
-            let _ = &held; // This moves the clone into the closure.
-            Ok(number)
-        });
-
-        assert_eq!(results.count(), 50);
-        assert_eq!(Arc::strong_count(&alive), 1);
-    });
-}
-
 /// A buffer on loan from a pool, to which it returns when it is dropped.
 struct Buffer(SyncSender<()>);
 

@@ -24,6 +24,7 @@ use super::variant::Limits;
 type Number = Result<usize, usize>;
 
 /// Runs the scenario in a scope, for the stages that need one.
+#[track_caller]
 fn holds(
     preemptions: usize,
     scenario: impl for<'scope> Fn(&'scope Scope<'scope, '_>) + Send + Sync + 'static,
@@ -190,7 +191,8 @@ fn dropping_the_stage_stops_threads_that_wait_for_capacity() {
 
             drop(results);
             until_others_wait();
-            assert_eq!(Arc::strong_count(&alive), 1);
+            let has_stopped = Arc::strong_count(&alive) == 1;
+            assert!(has_stopped, "a thread was not woken, or reads beyond `workers + capacity`");
         });
         assert!(schedules > 10, "{schedules}");
     }

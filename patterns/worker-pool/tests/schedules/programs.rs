@@ -179,7 +179,8 @@ fn call(world: &Arc<World>, index: usize, pool: Pool) {
     world.record(Dropped(index));
 
     let Some(mut handle) = accepted.flatten() else { return };
-    let poll = || tokio_test::task::spawn(&mut handle).poll().is_ready();
+    let poll = AssertUnwindSafe(|| tokio_test::task::spawn(&mut handle).poll().is_ready());
+    let poll = || catch_unwind(poll).expect("a handle must return its job's result or panic");
     if is_polled && thread::scope(|scope| scope.spawn(poll).join().unwrap()) {
         return;
     }
@@ -189,7 +190,7 @@ fn call(world: &Arc<World>, index: usize, pool: Pool) {
         Handle::Join => catch_unwind(AssertUnwindSafe(|| handle.join())),
         Handle::Await => catch_unwind(AssertUnwindSafe(|| block_on(handle))),
     };
-    assert_eq!(result.is_err(), is_nested, "only a job of the pool panics when it waits");
+    assert_eq!(result.is_err(), is_nested, "a handle must return even a panic, except to a job");
     if let Ok(result) = result {
         let result = result.map_err(|payload| *payload.downcast().unwrap());
         let expected = if panics { Err(index) } else { Ok(index) };

@@ -236,7 +236,7 @@ pub(crate) fn longest_sleep() -> usize {
 }
 
 /// Ends the run at once, and leaves the other threads where they are.
-pub(super) fn end_run() {
+pub(crate) fn end_run() {
     TURNS.with_borrow_mut(|turns| turns.is_over = true);
     switch_point();
 }
