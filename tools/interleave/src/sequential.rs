@@ -61,7 +61,7 @@ pub trait Model: Clone + Debug + Eq + Hash + Send + Sync + 'static {
     fn poll(&mut self, thread: usize, call: Self::Call) -> Poll<Self::Output>;
 
     /// States the rule that is broken if `call` gets a wrong `output`, or is wrongly blocked
-    /// (`None`). The program has been shrunk, so each of the `calls` so far is part of the cause.
+    /// (`None`). The program has been shrunk, so each of the `calls` so far is needed to fail.
     fn rule(
         _call: Self::Call,
         _output: Option<Self::Output>,

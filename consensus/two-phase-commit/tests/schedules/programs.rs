@@ -50,7 +50,7 @@ fn commit(coordinator: &Coordinator, world: &Shared, stores: &[Arc<Store>]) -> O
     }
     let (tx, last_asked) = asked.get().unwrap();
     let known = &world.transactions[&tx];
-    assert!(known.told.is_superset(&known.voted_yes), "a participant has not been told");
+    assert!(known.told.is_superset(&known.voted_yes), "a yes voter is not told the outcome");
     if let Err(CommitError::Aborted { participant, reason }) = result {
         assert_eq!(reason, *refusal.borrow(), "an abort does not give the reason of the vote");
         let has_refused = participant == last_asked && !known.voted_yes.contains(&participant);

@@ -96,7 +96,7 @@ fn a_subscriber_that_races_with_close_and_a_late_message_still_ends() {
             block_on(shared.publish(1));
         });
 
-        assert_eq!(receive_all(block_on(hub.subscribe())), []);
+        assert_eq!(receive_all(block_on(hub.subscribe())), [], "a closed hub accepts a message");
     });
     assert!(schedules > 3);
 }

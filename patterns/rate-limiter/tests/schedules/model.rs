@@ -71,12 +71,16 @@ impl<const HAS_TASK: bool> Model for FairBucket<HAS_TASK> {
     }
 
     fn rule(call: Call, output: Option<Output>, calls: &[Call]) -> &'static str {
-        let has_pause = calls.iter().any(|call| matches!(call, Pause { .. }));
+        let pauses = calls.iter().filter(|call| matches!(call, Pause { .. })).count();
+        // With a second caller, a pause may only be there to empty the bucket.
+        let is_about_pause = pauses > 0 && calls.len() == pauses + 1;
         match (call, output) {
-            _ if has_pause => "a pause admits no call until its latest end, and no burst after it",
+            _ if is_about_pause => "a pause admits no call until its latest end, and then no burst",
             _ if calls.contains(&Cancel) => "a cancelled call takes no tokens, and delays no other",
             (_, None) => "a waiter is served as soon as its tokens have been earned",
-            (_, Some(Output::RetryAfter(_))) => "`retry_after` is when the tokens will be free",
+            (_, Some(Output::RetryAfter(_))) => {
+                "a newcomer must wait for earlier callers and a pause"
+            }
             (Available, _) => "the bucket holds the unclaimed tokens earned, at most the burst",
             _ => "a caller gets only tokens that were earned, and that no earlier waiter needs",
         }
