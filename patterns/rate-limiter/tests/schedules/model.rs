@@ -82,7 +82,7 @@ impl<const HAS_TASK: bool> Model for FairBucket<HAS_TASK> {
                 "a newcomer must wait for earlier callers and a pause"
             }
             (Available, _) => "the bucket holds the unclaimed tokens earned, at most the burst",
-            _ => "a caller gets only tokens that were earned, and that no earlier waiter needs",
+            _ => "callers get at most the rate and the burst, and no token that a waiter needs",
         }
     }
 
