@@ -6,6 +6,7 @@
 #![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
 
 mod adapter;
+mod algorithm; // Tests start in alphabetical order, and these say best which rule is broken.
 mod message_counts;
 mod model_check;
 mod simulation;
@@ -27,7 +28,3 @@ mod lock {
 
     const INBOX_CAPACITY: Option<usize> = None;
 }
-
-/// With the timeouts of `adapter::config`, there is a leader within this many message delays after
-/// the last fault. That is less than the README guarantees for any timeouts.
-const RECOVERY_DELAYS: u32 = 22;

@@ -6,7 +6,7 @@
 #![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
 
 mod adapter;
-mod forwarding;
+mod algorithm; // Tests start in alphabetical order, and these say best which rule is broken.
 mod message_counts;
 mod model_check;
 mod simulation;
@@ -28,7 +28,3 @@ mod lock {
 
     const INBOX_CAPACITY: Option<usize> = None;
 }
-
-/// With the timeouts of `adapter::config`, five nodes have a leader within this many message delays
-/// after the last fault. That is less than the README guarantees for any timeouts.
-const RECOVERY_DELAYS: u32 = 24 * 5;

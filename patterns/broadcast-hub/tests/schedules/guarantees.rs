@@ -59,10 +59,10 @@ fn every_message_is_received_or_counted_as_missed() {
 
         let mut previous = 0;
         for (missed, number) in reader.join().unwrap() {
-            assert_eq!(number, previous + missed + 1);
+            assert_eq!(number, previous + missed + 1, "the number of missed messages is wrong");
             previous = number;
         }
-        assert_eq!(previous, 3);
+        assert_eq!(previous, 3, "the latest message was missed");
     });
     assert!(schedules > 10);
 }
@@ -96,7 +96,7 @@ fn a_subscriber_that_races_with_close_and_a_late_message_still_ends() {
             block_on(shared.publish(1));
         });
 
-        assert_eq!(receive_all(block_on(hub.subscribe())), []);
+        assert_eq!(receive_all(block_on(hub.subscribe())), [], "a closed hub accepts a message");
     });
     assert!(schedules > 3);
 }

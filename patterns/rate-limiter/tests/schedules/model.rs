@@ -70,6 +70,22 @@ impl<const HAS_TASK: bool> Model for FairBucket<HAS_TASK> {
         call == Cancel
     }
 
+    fn rule(call: Call, output: Option<Output>, calls: &[Call]) -> &'static str {
+        let pauses = calls.iter().filter(|call| matches!(call, Pause { .. })).count();
+        // With a second caller, a pause may only be there to empty the bucket.
+        let is_about_pause = pauses > 0 && calls.len() == pauses + 1;
+        match (call, output) {
+            _ if is_about_pause => "a pause admits no call until its latest end, and then no burst",
+            _ if calls.contains(&Cancel) => "a cancelled call takes no tokens, and delays no other",
+            (_, None) => "a waiter is served as soon as its tokens have been earned",
+            (_, Some(Output::RetryAfter(_))) => {
+                "a newcomer must wait for earlier callers and a pause"
+            }
+            (Available, _) => "the bucket holds the unclaimed tokens earned, at most the burst",
+            _ => "callers get at most the rate and the burst, and no token that a waiter needs",
+        }
+    }
+
     fn poll(&mut self, thread: usize, call: Call) -> Poll<Output> {
         let claimed: u32 = self.claims.iter().chain(&self.stale_claims).sum();
         match call {
