@@ -105,7 +105,7 @@ fn core_pattern(folder: &str) -> String {
         modules += &format!(
             "mod {name}_{value} {{
                 #[allow(unused_imports)]
-                use crate::paused_clock::recipes::*;
+                use crate::paused_clock::recipes::{{pipeline, raft, rw_lock, worker_pool}};
                 {copy}
                 #[allow(clippy::unit_arg)] // Only some programs return a `Result`.
                 pub fn run() {{
