@@ -133,7 +133,7 @@ impl World {
                 let has_workers = matches!(api, Api::Channel | Api::Lock);
                 assert!(state.failed.is_empty() || has_workers, "{event:?} after a failure");
                 assert!(state.has_more_items(), "{event:?} after the end or a stop");
-                assert!(state.running.len() < limit, "{event:?} exceeds the limit");
+                assert!(state.running.len() < limit, "{event:?} while `limit` items are running");
                 let next = state.pushed.front().copied().unwrap_or(state.input.start);
                 assert_eq!(item, next, "an item is read before it can start, or out of order");
                 if event == Start(item) {

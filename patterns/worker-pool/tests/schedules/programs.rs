@@ -157,7 +157,7 @@ fn call(world: &Arc<World>, index: usize, pool: Pool) {
             call(&shared, index + 1, pool);
         }
         shared.record(Finish(index));
-        if panics { resume_unwind(Box::new(index)) } else { index }
+        if panics { resume_unwind(Box::new(panic_of(index))) } else { index }
     };
 
     world.record(Call(index));
@@ -193,7 +193,7 @@ fn call(world: &Arc<World>, index: usize, pool: Pool) {
     assert_eq!(result.is_err(), is_nested, "a handle must return even a panic, except to a job");
     if let Ok(result) = result {
         let result = result.map_err(|payload| *payload.downcast().unwrap());
-        let expected = if panics { Err(index) } else { Ok(index) };
+        let expected = if panics { Err(panic_of(index)) } else { Ok(index) };
         assert_eq!(result, expected, "a handle returns the result or the panic of its job");
     }
     world.record(Joined(index));
@@ -255,4 +255,9 @@ fn check(world: &World) {
     let blocked = count(&|job| has(DropPool(job)) && !has(Dropped(job)));
     assert!(blocked <= usize::from(is_draining), "dropping a clone blocks");
     assert!(blocked == 1 || !is_draining || by_own_job > 0, "dropping the pool does not wait");
+}
+
+/// Returns the payload of a job's panic, which becomes the test's message if it ends a thread.
+fn panic_of(index: usize) -> String {
+    format!("job {index} panics on purpose, and its worker must survive that")
 }

@@ -40,7 +40,8 @@ pub async fn a_node_leads_only_once_its_epoch_is_saved<E: Election, V: Variant<E
     };
     let node = V::start(2, &[1, 2], 6, save, |_| ());
 
-    assert_eq!(recv_or_panic(&mut started_saves).await, Some(7), "it must save a new epoch");
+    let epoch = recv_or_panic(&mut started_saves).await;
+    assert_eq!(epoch, Some(7), "a restarted node must go past its saved epoch, or tokens repeat");
     assert_eq!(wait_for_leader(&node).await, None, "it leads before its epoch is saved");
 
     // The node learns of a greater token during the save, so it has to save another epoch first.
