@@ -121,6 +121,16 @@ impl Schedule {
         &self.message
     }
 
+    /// Returns the message. If that is only about a poisoned lock, it returns the panic before it.
+    pub(crate) fn cause(&self) -> &str {
+        let panics = self.log.iter().filter_map(|entry| match &entry.action {
+            Action::Panics(message) => Some(message),
+            _ => None,
+        });
+        let mut newest_first = [&self.message].into_iter().chain(panics.rev());
+        newest_first.find(|message| !message.contains("PoisonError")).unwrap_or(&self.message)
+    }
+
     /// Returns the names of all threads of the run. [`Step::thread`] is an index into them.
     pub fn threads(&self) -> &[String] {
         &self.threads

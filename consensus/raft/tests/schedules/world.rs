@@ -116,9 +116,9 @@ impl World {
     }
 
     fn apply(&mut self, command: u32) {
-        for log in [&self.committed, &self.log] {
+        for (log, state) in [(&self.committed, "committed"), (&self.log, "saved")] {
             let next = log.get(self.run.applied.len()).map(|entry| entry.command);
-            assert_eq!(next, Some(command), "it is not the next committed and saved command");
+            assert_eq!(next, Some(command), "commands are applied in order, once they are {state}");
         }
         self.run.applied.push(command);
     }
