@@ -1,18 +1,11 @@
-// Adds a slider that switches between the recorded runs of a page's first program. The runs are part of the page, and
-// tools/testing/book-tests/tests/pictures/recording.rs records them.
+// Adds a slider that switches a page's picture between recorded runs of its example. The runs are part of the page,
+// and tools/testing/book-tests/tests/pictures/recording.rs records them.
 'use strict';
 
 (() => {
     const recording = document.querySelector('#cb-runs');
     if (!recording) return;
-    const runs = JSON.parse(recording.textContent);
-    const program = document.querySelector('main .language-rust');
-    const [, constant, initial] = program.textContent.match(/const (\w+): \w+ = (\d+); \/\/ Try /);
-    const name = constant.toLowerCase().replaceAll('_', ' ');
-    const comments = [...program.querySelectorAll('.hljs-comment')];
-    const number = comments.find(comment => comment.textContent.startsWith('// Try ')).previousElementSibling;
-    number.classList.add('cb-slider-value');
-    const output = document.querySelector('main .language-text');
+    const { name, default: initial, runs } = JSON.parse(recording.textContent);
     const figure = document.querySelector('main figure');
     const caption = figure.nextElementSibling;
 
@@ -22,19 +15,18 @@
     panel.className = 'cb-slider';
     panel.innerHTML = `<label><b></b><input type="range" aria-label="${name}" autocomplete="off"
         min="${runs[0].value}" max="${runs.at(-1).value}" value="${initial}">
-        <small>Each position is a recorded run of the program below.</small></label>`;
+        <small>Each position is a recorded run of a real program.</small></label>`;
     figure.before(panel);
     panel.append(figure, caption);
 
     const slider = panel.querySelector('input');
     function show() {
         const run = runs.find(run => run.value === slider.valueAsNumber);
-        number.textContent = run.value;
         panel.querySelector('label b').textContent = `${name}: ${run.value}`;
-        output.textContent = run.output;
         figure.innerHTML = run.svg;
-        slider.setAttribute('aria-valuetext', `${run.value}, ${run.output.trim().split('\n').at(-1)}`);
-        fitDiagrams();
+        // A screen reader announces the picture's title and its marked moments, such as "done at 0.9 s".
+        const summary = [...figure.querySelectorAll('title, .cb-c2')].map(text => text.textContent);
+        slider.setAttribute('aria-valuetext', [run.value, ...summary].join(', '));
     }
     slider.addEventListener('input', show);
     show();

@@ -3,9 +3,8 @@
 //! `tests/pictures/outputs.rs` includes the result. Blocks that are marked `compile_fail` or `no_run`
 //! have no output, and are left to the doctests.
 //!
-//! It also copies the example on each core pattern's page, once for each position of its slider.
+//! It also copies the example behind each core pattern's picture, once for each position of its slider.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::{env, fs};
 
@@ -35,6 +34,9 @@ const CORE_PATTERNS: [&str; 11] = [
     "election/bully",
     "election/ring",
 ];
+
+/// A program without a slider is treated as if it had this one, with a single position.
+const NO_SLIDER: &str = "const NONE: usize = 0; // Try 0 to 0.";
 
 const PAUSED_MAIN: &str = r#"#[tokio::main(flavor = "current_thread", start_paused = true)]"#;
 
@@ -96,12 +98,19 @@ fn core_pattern(folder: &str) -> String {
     let (comment, code) = source.split_once("\n\n").unwrap();
     assert!(comment.starts_with("//!"), "{example} must start with a comment");
 
-    let name = folder.rsplit('/').next().unwrap().replace('-', "_");
+    let (_group, recipe) = folder.split_once('/').unwrap();
+    let name = recipe.replace('-', "_");
+    let slider = code.lines().find(|line| line.contains("; // Try ")).unwrap_or(NO_SLIDER);
+    let words: Vec<_> = slider.split(' ').map(|word| word.trim_matches([':', ';', '.'])).collect();
+    let ["const", constant, _, "=", default, "//", "Try", first, "to", last] = words[..] else {
+        panic!("`{slider}` must have the form `const NAME: usize = 2; // Try 1 to 5.`");
+    };
+
     let mut modules = String::new();
     let mut positions = String::new();
-    for (value, copy) in copies(code) {
-        let is_default = copy == code;
-        let copy = with_paused_clock(&copy);
+    for value in first.parse::<usize>().unwrap()..=last.parse().unwrap() {
+        let moved = slider.replace(&format!("= {default};"), &format!("= {value};"));
+        let copy = with_paused_clock(&code.replace(slider, &moved));
         modules += &format!(
             "mod {name}_{value} {{
                 #[allow(unused_imports)]
@@ -114,32 +123,12 @@ fn core_pattern(folder: &str) -> String {
                 }}
             }}\n"
         );
-        positions += &format!(
-            "Position {{ value: {value}, is_default: {is_default}, main: {name}_{value}::run }},"
-        );
+        positions += &format!("Position {{ value: {value}, main: {name}_{value}::run }},");
     }
     format!(
-        "{modules}pub(crate) const {}: Program =
-            Program {{ folder: {folder:?}, code: {code:?}, positions: &[{positions}] }};\n",
+        "{modules}pub(crate) const {}: Program = Program {{
+            recipe: {recipe:?}, constant: {constant:?}, default: {default}, positions: &[{positions}]
+        }};\n",
         name.to_uppercase()
     )
-}
-
-/// Returns a program's code for each value of its slider. Without a slider, there is one copy.
-fn copies(code: &str) -> BTreeMap<usize, String> {
-    let sliders: Vec<_> = code.lines().filter(|line| line.contains("; // Try ")).collect();
-    let line = match sliders[..] {
-        [] => return BTreeMap::from([(0, code.to_owned())]),
-        [line] => line,
-        _ => panic!("a program can have only one slider: {sliders:?}"),
-    };
-    let words: Vec<_> = line.split(' ').map(|word| word.trim_matches([';', '.'])).collect();
-    let ["const", _, _, "=", default, "//", "Try", first, "to", last] = words[..] else {
-        panic!("`{line}` must have the form `const NAME: usize = 2; // Try 1 to 5.`");
-    };
-    let values = first.parse().unwrap()..=last.parse().unwrap();
-    assert!(values.contains(&default.parse::<usize>().unwrap()), "`{line}` is outside its range");
-
-    let line_with = |value| line.replace(&format!("= {default};"), &format!("= {value};"));
-    values.map(|value| (value, code.replace(line, &line_with(value)))).collect()
 }

@@ -16,9 +16,15 @@ const SLIDER: &str = ".cb-slider input";
 const PHONE_HEIGHT: f64 = 500.0;
 
 #[derive(Deserialize)]
+struct Recording {
+    default: usize,
+    name: String,
+    runs: Vec<Run>,
+}
+
+#[derive(Deserialize)]
 struct Run {
     value: usize,
-    output: String,
     svg: String,
 }
 
@@ -31,9 +37,9 @@ pub(crate) async fn move_every_slider(reader: &Reader<'_>) -> anyhow::Result<()>
     for page in reader.run::<Vec<String>>(script, json!(null)).await? {
         let recipe = page.split('/').nth(1).unwrap();
         let Ok(recording) = fs::read(format!("{PICTURES}/{recipe}.json")) else { continue };
-        let runs: Vec<Run> = serde_json::from_slice(&recording)?;
+        let recording: Recording = serde_json::from_slice(&recording)?;
         reader.open(&page).await?;
-        move_slider(reader, &runs).await.context(page)?;
+        move_slider(reader, &recording).await.context(page)?;
         sliders += 1;
     }
     ensure!(sliders == 10, "{sliders} pages have a slider");
@@ -41,7 +47,10 @@ pub(crate) async fn move_every_slider(reader: &Reader<'_>) -> anyhow::Result<()>
 }
 
 /// Drags the slider to its left end, and then visits every position with the keyboard.
-async fn move_slider(reader: &Reader<'_>, runs: &[Run]) -> anyhow::Result<()> {
+async fn move_slider(reader: &Reader<'_>, recording: &Recording) -> anyhow::Result<()> {
+    let Recording { default, name, runs } = recording;
+    reader.sees(".cb-slider label", &format!("{name}: {default}")).await?;
+
     let slider = reader.find(SLIDER).await?;
     let (_, _, width, _) = slider.rectangle().await?;
     reader.drag(SLIDER, [[0.0, 0.0], [-width / 4.0, 0.0], [-width / 2.0, 0.0]]).await?;
@@ -53,8 +62,7 @@ async fn move_slider(reader: &Reader<'_>, runs: &[Run]) -> anyhow::Result<()> {
 }
 
 async fn sees_run(reader: &Reader<'_>, run: &Run) -> anyhow::Result<()> {
-    reader.sees("main .language-rust", &format!("= {}; // Try", run.value)).await?;
-    reader.sees("main .language-text", &run.output).await?;
+    reader.sees(".cb-slider label", &format!(": {}", run.value)).await?;
 
     let shows_picture = "
         const expected = document.createElement('div');

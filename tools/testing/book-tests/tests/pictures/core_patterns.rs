@@ -4,7 +4,7 @@
 
 use super::from_output::Rule;
 use super::outputs as programs;
-use super::recording::{Run, record_page};
+use super::recording::{Run, record_runs};
 use super::timeline::Shape::{
     Bar, BlueArrow, Cross, DashedArrow, Dot, DottedLine, GrayArrow, GreenArrow, Moment,
     OrangeArrow, PaleBar, RedBar, RedDot,
@@ -27,7 +27,7 @@ fn semaphore() {
         Rule::new("asks", DottedLine, "waiting for a permit"),
         Rule::new("starts", Bar, "downloading"),
     ];
-    let runs = record_page(&programs::SEMAPHORE, &rules);
+    let runs = record_runs(&programs::SEMAPHORE, &rules);
     assert_eq!(times(&runs, "finishes"), [1700, 900, 600, 500, 500]);
 }
 
@@ -38,7 +38,7 @@ fn fan_out() {
         Rule::new("times out", RedDot, "timeout"),
         Rule::new("results", Dot, "all results"),
     ];
-    let runs = record_page(&programs::FAN_OUT, &rules);
+    let runs = record_runs(&programs::FAN_OUT, &rules);
     assert_eq!(times(&runs, "results"), [2600, 1400, 1100, 800, 800]);
 }
 
@@ -48,7 +48,7 @@ fn pipeline() {
         Rule::new("photo", Bar, "working on one photo"),
         Rule::new("waits", RedBar, "waiting for the next stage (backpressure)"),
     ];
-    let runs = record_page(&programs::PIPELINE, &rules);
+    let runs = record_runs(&programs::PIPELINE, &rules);
     assert_eq!(times(&runs, "upload"), [5700, 3300, 2500, 2500]);
     assert!(!counts(&runs, "waits").contains(&0));
 }
@@ -60,7 +60,7 @@ fn worker_pool() {
         Rule::new("starts", Bar, "running"),
         Rule::new("receives", Dot, "results"),
     ];
-    let runs = record_page(&programs::WORKER_POOL, &rules);
+    let runs = record_runs(&programs::WORKER_POOL, &rules);
     assert_eq!(times(&runs, "has queued"), [800, 400, 300, 0]);
     assert_eq!(times(&runs, "receives"), [1800; 4]);
 }
@@ -69,7 +69,7 @@ fn worker_pool() {
 fn rate_limiter() {
     let rules =
         [Rule::new("asks", DottedLine, "waiting for a token"), Rule::new("is sent", Dot, "sent")];
-    let runs = record_page(&programs::RATE_LIMITER, &rules);
+    let runs = record_runs(&programs::RATE_LIMITER, &rules);
     assert_eq!(times(&runs, "is sent"), [1000, 800, 600, 400, 200]);
 }
 
@@ -80,7 +80,7 @@ fn broadcast_hub() {
         Rule::new("missed 0", Dot, "a message"),
         Rule::new("missed", RedDot, "received after missing some"),
     ];
-    let runs = record_page(&programs::BROADCAST_HUB, &rules);
+    let runs = record_runs(&programs::BROADCAST_HUB, &rules);
     assert_eq!(counts(&runs, "subscriber 2"), [3, 4, 5, 6]);
     assert_eq!(times(&runs, "subscriber 2"), [1400, 2100, 2800, 3500]);
     assert_eq!(times(&runs, "subscriber 1"), [1000; 4]);
@@ -93,7 +93,7 @@ fn rw_lock() {
         Rule::new("reads", Bar, "reading"),
         Rule::new("writes", RedBar, "writing"),
     ];
-    let runs = record_page(&programs::RW_LOCK, &rules);
+    let runs = record_runs(&programs::RW_LOCK, &rules);
     assert_eq!(times(&runs, "reads"), [500, 1000, 1100, 1200, 300]);
 }
 
@@ -112,7 +112,7 @@ fn two_phase_commit() {
         Rule::new("phase 1", Moment, "phase 1 starts"),
         Rule::new("phase 2", Moment, "phase 2 starts"),
     ];
-    let runs = record_page(&programs::TWO_PHASE_COMMIT, &rules);
+    let runs = record_runs(&programs::TWO_PHASE_COMMIT, &rules);
     assert_eq!(counts(&runs, "airline: has 9 left"), [1, 0]);
 }
 
@@ -129,7 +129,7 @@ fn raft() {
         Rule::new("RequestVote", Moment, "election"),
         Rule::new("stores", Moment, "replication"),
     ];
-    record_page(&programs::RAFT, &rules);
+    record_runs(&programs::RAFT, &rules);
 }
 
 #[test]
@@ -140,7 +140,7 @@ fn bully() {
         Rule::new("Coordinator", BlueArrow, "Coordinator: no answer came, so I lead"),
         Rule::new("crashes", Cross, "crashed"),
     ];
-    let runs = record_page(&programs::BULLY, &rules);
+    let runs = record_runs(&programs::BULLY, &rules);
     assert_eq!(counts(&runs, "->"), [5, 11, 19, 29]);
     assert_eq!(times(&runs, "leads"), [400; 4]);
 }
@@ -153,7 +153,7 @@ fn ring() {
         Rule::new("has won", BlueArrow, "announces the winner"),
         Rule::new("crashes", Cross, "crashed"),
     ];
-    let runs = record_page(&programs::RING, &rules);
+    let runs = record_runs(&programs::RING, &rules);
     assert_eq!(times(&runs, "has won"), [1500, 1400, 1300, 800, 1500]);
     assert_eq!(counts(&runs, "4 has won"), [0, 0, 0, 0, 5]);
 }

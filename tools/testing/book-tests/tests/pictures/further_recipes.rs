@@ -7,7 +7,6 @@ use std::fs;
 use std::path::Path;
 
 use super::from_output::{Rule, picture};
-use super::recording::with_first_block;
 use super::timeline::Shape::{
     Bar, BlueArrow, Cross, Dot, DottedLine, GrayArrow, OrangeArrow, RedBar, RedDot,
 };
@@ -28,7 +27,8 @@ fn check_program(folder: &str) {
     let page = read(&file);
     let example = read(&format!("{folder}/{}", between(&page, "[this program](", ")")));
     let (_comment, code) = example.split_once("\n\n").unwrap();
-    compare_or_store(&file, &with_first_block(&page, "```rust\n", code));
+    let shown = between(&page, "```rust\n", "```");
+    compare_or_store(&file, &page.replacen(shown, code, 1));
 }
 
 /// Also compares the page's picture with the output that the page shows.

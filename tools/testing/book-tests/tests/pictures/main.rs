@@ -1,8 +1,8 @@
-//! Draws the picture on each recipe's page from the output of the page's first program.
+//! Draws the picture on each recipe's page from the output of the example that the page links to.
 //!
-//! `DRAW=1 cargo test -p book-tests --test pictures` writes them all into `docs/pictures`, and the
-//! programs into their pages, for the eleven core patterns with their outputs. Without `DRAW`, a
-//! test fails if one of these is out of date.
+//! `DRAW=1 cargo test -p book-tests --test pictures` writes them all into `docs/pictures`, and
+//! copies the examples of the further recipes into their pages. Without `DRAW`, a test fails if one
+//! of these is out of date.
 
 #![allow(dead_code, unreachable_pub, reason = "a picture uses only part of a recipe's file")]
 #![allow(unexpected_cfgs, reason = "a recipe's file may name a feature of its own crate")]

@@ -1,7 +1,7 @@
-//! Runs the programs of the core patterns, and checks the output of those on the pages for beginners.
+//! Runs the examples of the core patterns, and checks the programs on the pages for beginners.
 //!
 //! `build.rs` extracts the programs. They run here on the paused clock of the pictures, so that a busy
-//! machine cannot change their output. The doctests run them on the real clock.
+//! machine cannot change their output. The doctests run the beginners' programs on the real clock.
 
 #![allow(clippy::pedantic, reason = "the programs are written for beginners and narrow screens")]
 
