@@ -171,7 +171,7 @@ pub trait Resource: Send {
     ///
     /// # Errors
     ///
-    /// If the operation is not possible. The participant then votes no.
+    /// If the operation is not possible, which is a no vote. Change nothing in that case.
     fn prepare(&mut self, operation: &str) -> Result<(), BoxError>;
 
     /// Releases the reservation of a prepared operation, and applies it if it has committed.

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use raft::{Config, NodeId};
 
+mod cut_off_leader;
 mod flow_control;
 mod invariants;
 mod kv_store_stress;

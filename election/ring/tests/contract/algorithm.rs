@@ -5,7 +5,7 @@
 //! `world_with_leader` simulates five nodes that have elected node 5.
 
 use election_tests::Election;
-use election_tests::simulation::{assert_stable_for, ms, world_with_leader};
+use election_tests::simulation::{all_agree, assert_stable_for, ms, new_world, world_with_leader};
 use ring::{Body, Claim, Message, State, Token};
 
 use crate::adapter::{Ring, config};
@@ -86,4 +86,30 @@ fn the_last_running_node_of_a_large_ring_wins_within_three_election_timeouts() {
         assert!(state.deadline() <= limit, "it is still skipping crashed nodes");
         state.tick(state.deadline());
     }
+}
+
+/// These are the frames on the recipe's page.
+#[test]
+fn each_rule_on_the_page_cures_its_failure() {
+    // Returns the leader in the end, and how often `from` has sent a claim of node 5 to `to`.
+    let elect = |crashed: &[u64], from, to| {
+        let mut world = new_world::<Ring>(1, &[1, 2, 3, 4, 5], ms(2));
+        world.start_all(); // Every node sends its claim at once.
+        for &id in crashed {
+            world.crash(id);
+        }
+        world.run_for(Ring::RECOVERY_TIME);
+        assert!(all_agree(&world));
+
+        let sender = world.node(from).unwrap();
+        let sent = sender.sent.iter().filter(|message| message.to == to);
+        let of_5 =
+            sent.filter(|sent| matches!(sent.body, Body::Claim(claim) if claim.token.id == 5));
+        (sender.state.leader().unwrap(), of_5.count())
+    };
+
+    assert_eq!(elect(&[], 2, 4), (Token { epoch: 1, id: 5 }, 0), "no node is skipped");
+    assert!(matches!(elect(&[3], 2, 4), (Token { epoch: 1, id: 5 }, 1..)), "node 3 is skipped");
+    assert_eq!(elect(&[5], 4, 1).1, 1, "the claim of node 5 gets back to node 1");
+    assert_eq!(elect(&[5], 1, 2), (Token { epoch: 2, id: 4 }, 1), "which forwards it only once");
 }
