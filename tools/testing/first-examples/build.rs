@@ -27,7 +27,7 @@ fn main() {
             .insert_after("fn clean_up() {", HANG)
             .replace("ctrl_c().await?", "tokio::time::sleep(Duration::from_secs(90)).await"),
         Example::under("patterns/semaphore", "## Run it", "semaphore")
-            .replace("[300, 500, 400, 300, 200]", "std::iter::repeat_n(1, crate::BURST)")
+            .replace("1..=4", "std::iter::repeat_n(1, crate::BURST)")
             .replace("println!", "format!"),
         Example::under("patterns/semaphore", "## Spawning with tokio's", "tokio_semaphore")
             .replace("1..=5", "0..crate::BURST")

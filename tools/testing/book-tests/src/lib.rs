@@ -40,3 +40,6 @@ pub mod how_await_works {}
 
 #[doc = include_str!("../../../../docs/faq.md")]
 pub mod faq {}
+
+#[doc = include_str!("../../../../docs/origin.md")]
+pub mod origin {}
