@@ -1,27 +1,28 @@
-//! Books a flight and a hotel room, or neither, and prints the messages of both phases.
+//! Books a flight and a hotel room, or neither, and prints the messages and the commit record.
 //!
 //! `cargo run -p two-phase-commit --example booking`
 
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
-use two_phase_commit::Coordinator;
-use two_phase_commit::{BoxError, Embedded, Outcome, Resource, log::MemoryLog};
+use two_phase_commit::log::{Log, MemoryLog};
+use two_phase_commit::protocol::Record;
+use two_phase_commit::{BoxError, Coordinator, Embedded, Outcome, Resource};
 
 const FREE_ROOMS: u32 = 1; // Try 0 to 1.
 
-fn main() -> Result<(), BoxError> {
+fn main() {
     // `Embedded` turns your data, a `Resource`, into a participant with an ID and a log.
     // To survive a crash, give each log a folder with `DiskLog::open`.
-    let log = MemoryLog::default;
-    let airline = Arc::new(Embedded::open(1, log(), Places { name: "airline", free: 9 })?);
-    let hotel = Arc::new(Embedded::open(2, log(), Places { name: "hotel", free: FREE_ROOMS })?);
-    let coordinator = Coordinator::open(log(), vec![airline.clone(), hotel.clone()])?;
+    let open = |id, places| Arc::new(Embedded::open(id, MemoryLog::default(), places).unwrap());
+    let airline = open(1, Places { name: "airline", free: 9 });
+    let hotel = open(2, Places { name: "hotel", free: FREE_ROOMS });
+    let log = SlowLog(MemoryLog::default());
+    let coordinator = Coordinator::open(log, vec![airline.clone(), hotel.clone()]).unwrap();
 
     match coordinator.commit([airline.operation("Ann"), hotel.operation("Ann")]) {
         Ok(()) => print("coordinator: has booked both"),
         Err(error) => print(&format!("coordinator: {error}")),
     }
-    Ok(())
 }
 
 struct Places {
@@ -49,6 +50,29 @@ impl Resource for Places {
         }
         print(&format!("{}: has {} left", self.name, self.free));
         message(self.name, "coordinator", "acknowledges");
+    }
+}
+
+/// Shows the coordinator's commit record as a write to a slow disk.
+#[derive(Debug)]
+struct SlowLog(MemoryLog);
+
+impl Log for SlowLog {
+    fn recover(&mut self) -> Vec<Record> {
+        self.0.recover()
+    }
+
+    fn append(&self, record: &Record) -> Result<(), BoxError> {
+        if let Record::Committed(..) = record {
+            print("coordinator: writes the commit record");
+            std::thread::sleep(Duration::from_millis(200));
+            print("coordinator: has committed");
+        }
+        self.0.append(record)
+    }
+
+    fn sync(&self) -> Result<(), BoxError> {
+        self.0.sync()
     }
 }
 

@@ -7,6 +7,7 @@ use std::{collections::BTreeMap, sync::LazyLock};
 use tokio::time::{Duration, Instant, sleep_until};
 
 const CRASHED_NODE: u64 = 3; // Try 1 to 5.
+const HIGHEST_RUNNING: u64 = if CRASHED_NODE == 5 { 4 } else { 5 };
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() {
@@ -25,8 +26,10 @@ async fn main() {
         let network = network.clone();
         let send = move |message: Message| {
             if let Body::Claim(claim) = message.body {
+                let candidate = claim.token.id;
+                let rank = if candidate == HIGHEST_RUNNING { " (the highest)" } else { "" };
                 let news = if claim.elected { "has won" } else { "wants to lead" };
-                log(&format!("node {id} -> node {}: id {} {news}", message.to, claim.token.id));
+                log(&format!("node {id} -> node {}: id {candidate}{rank} {news}", message.to));
             }
             _ = network.try_send((Instant::now(), message));
         };

@@ -1,21 +1,32 @@
-//! Sends six requests through a limit of five per second.
+//! Sends six requests through a limit of two per second, and then watches the bucket refill.
 //!
 //! `cargo run -p rate-limiter --example burst`
 
 use rate_limiter::{Rate, RateLimiter};
 use std::sync::LazyLock;
-use tokio::time::Instant;
+use tokio::time::{Duration, Instant, sleep};
 
 const BURST: u32 = 3; // Try 1 to 5.
 
 #[tokio::main]
 async fn main() {
-    let limiter = RateLimiter::new(Rate::per_second(5).with_burst(BURST));
+    let limiter = RateLimiter::new(Rate::per_second(2).with_burst(BURST));
+    let log_bucket =
+        || log(&format!("bucket: holds {} of {BURST} tokens", limiter.available_tokens()));
+    log_bucket();
     for request in 1..=6 {
+        sleep(Duration::from_millis(100)).await;
         log(&format!("request {request}: asks for a token"));
         limiter.acquire().await;
         log(&format!("request {request}: is sent"));
+        log_bucket();
     }
+    while limiter.available_tokens() < BURST {
+        sleep(Duration::from_millis(500)).await;
+        log_bucket();
+    }
+    sleep(Duration::from_millis(200)).await;
+    log("bucket: stays full");
 }
 
 /// Prints an event, with the time since the first one.

@@ -10,22 +10,27 @@ const CAPACITY: usize = 2; // Try 1 to 4.
 
 fn main() {
     let pool = Pool::new(Limits { workers: 2, capacity: CAPACITY }).unwrap();
-    log("caller: submits six jobs");
-    let handles = [1, 2, 3, 4, 5, 6].map(|number| pool.submit(move || slow_square(number)));
-    log("caller: has queued the last job");
+    let handles = [1, 2, 3, 4, 5, 6].map(|number| {
+        println!("{:.1} s  caller: submits job #{number}", now());
+        let handle = pool.submit(move || slow_square(number));
+        println!("{:.1} s  queue: has accepted job #{number}", now());
+        handle
+    });
+    println!("{:.1} s  caller: has queued the last job", now());
     let squares = handles.map(|handle| handle.join().unwrap());
-    log(&format!("caller: receives {squares:?}"));
+    println!("{:.1} s  caller: receives {squares:?}", now());
 }
 
 fn slow_square(number: u64) -> u64 {
-    log(&format!("job {number}: starts"));
+    let began = now();
     thread::sleep(Duration::from_millis(200 + 100 * number));
-    log(&format!("job {number}: finishes"));
+    let worker = thread::current();
+    println!("{began:.1}-{:.1} s  {}: runs job #{number}", now(), worker.name().unwrap());
     number * number
 }
 
-/// Prints an event, with the time since the first one.
-fn log(event: &str) {
+/// Returns the seconds since the first call.
+fn now() -> f64 {
     static START: LazyLock<Instant> = LazyLock::new(Instant::now);
-    println!("{:.1} s  {event}", START.elapsed().as_secs_f64());
+    START.elapsed().as_secs_f64()
 }

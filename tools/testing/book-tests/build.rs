@@ -94,9 +94,7 @@ fn core_pattern(folder: &str) -> String {
     let page = read(&format!("{folder}/README.md"));
     let (_, link) = page.split_once("[this program](").expect("the page links to its program");
     let (example, _) = link.split_once(')').unwrap();
-    let source = read(&format!("{folder}/{example}"));
-    let (comment, code) = source.split_once("\n\n").unwrap();
-    assert!(comment.starts_with("//!"), "{example} must start with a comment");
+    let code = read(&format!("{folder}/{example}"));
 
     let (_group, recipe) = folder.split_once('/').unwrap();
     let name = recipe.replace('-', "_");
@@ -113,14 +111,10 @@ fn core_pattern(folder: &str) -> String {
         let copy = with_paused_clock(&code.replace(slider, &moved));
         modules += &format!(
             "mod {name}_{value} {{
+                {copy}
                 #[allow(unused_imports)]
                 use crate::paused_clock::recipes::{{pipeline, raft, rw_lock, worker_pool}};
-                {copy}
-                #[allow(clippy::unit_arg)] // Only some programs return a `Result`.
-                pub fn run() {{
-                    use std::process::{{ExitCode, Termination}};
-                    assert_eq!(main().report(), ExitCode::SUCCESS);
-                }}
+                pub fn run() {{ main() }}
             }}\n"
         );
         positions += &format!("Position {{ value: {value}, main: {name}_{value}::run }},");

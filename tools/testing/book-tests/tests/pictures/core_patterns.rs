@@ -2,23 +2,23 @@
 //!
 //! The assertions check what the text below each picture says about the positions of its slider.
 
-use super::from_output::Rule;
+use super::from_output::{Line, Rule};
 use super::outputs as programs;
-use super::recording::{Run, record_runs};
+use super::recording::record_runs;
 use super::timeline::Shape::{
     Bar, BlueArrow, Cross, DashedArrow, Dot, DottedLine, GrayArrow, GreenArrow, Moment,
-    OrangeArrow, PaleBar, RedBar, RedDot,
+    OrangeArrow, PaleBar, RedArrow, RedBar, RedCross, RedDashedArrow, RedDot, Stack,
 };
 
 /// Returns for each run the time, in milliseconds, of the last line that contains `text`.
-fn times(runs: &[Run], text: &str) -> Vec<u128> {
-    let time = |run: &Run| run.lines().filter(|line| line.text.contains(text)).last().unwrap().end;
-    runs.iter().map(|run| time(run).as_millis()).collect()
+fn times(runs: &[String], text: &str) -> Vec<u128> {
+    let last_lines = runs.iter().map(|run| run.lines().rfind(|line| line.contains(text)).unwrap());
+    last_lines.map(|line| Line::parse(line).end.as_millis()).collect()
 }
 
 /// Returns for each run the number of lines that contain `text`.
-fn counts(runs: &[Run], text: &str) -> Vec<usize> {
-    runs.iter().map(|run| run.output.matches(text).count()).collect()
+fn counts(runs: &[String], text: &str) -> Vec<usize> {
+    runs.iter().map(|run| run.matches(text).count()).collect()
 }
 
 #[test]
@@ -45,19 +45,20 @@ fn fan_out() {
 #[test]
 fn pipeline() {
     let rules = [
-        Rule::new("photo", Bar, "working on one photo"),
+        Rule::new("photo", Bar, "working on this photo"),
         Rule::new("waits", RedBar, "waiting for the next stage (backpressure)"),
     ];
     let runs = record_runs(&programs::PIPELINE, &rules);
-    assert_eq!(times(&runs, "upload"), [5700, 3300, 2500, 2500]);
-    assert!(!counts(&runs, "waits").contains(&0));
+    assert_eq!(times(&runs, "upload"), [5300, 3200, 2800, 2800]);
+    assert_eq!(counts(&runs, "waits"), [4, 3, 2, 0]);
 }
 
 #[test]
 fn worker_pool() {
     let rules = [
-        Rule::new("submits", RedBar, "blocked by the full queue"),
-        Rule::new("starts", Bar, "running"),
+        Rule::new("submits", RedBar, "blocked, because the queue is full"),
+        Rule::new("queue:", PaleBar, "job waits"),
+        Rule::new("runs", Bar, "job runs"),
         Rule::new("receives", Dot, "results"),
     ];
     let runs = record_runs(&programs::WORKER_POOL, &rules);
@@ -67,23 +68,28 @@ fn worker_pool() {
 
 #[test]
 fn rate_limiter() {
-    let rules =
-        [Rule::new("asks", DottedLine, "waiting for a token"), Rule::new("is sent", Dot, "sent")];
+    let rules = [
+        Rule::new("holds 0", PaleBar, "empty, until the next token"),
+        Rule::new("holds", Stack, "one token"),
+        Rule::new("asks", DottedLine, "waiting for a token"),
+        Rule::new("is sent", Dot, "sent"),
+        Rule::new("is sent", Moment, "all sent at {time}"),
+    ];
     let runs = record_runs(&programs::RATE_LIMITER, &rules);
-    assert_eq!(times(&runs, "is sent"), [1000, 800, 600, 400, 200]);
+    assert_eq!(times(&runs, "is sent"), [2600, 2100, 1600, 1100, 600]);
 }
 
 #[test]
 fn broadcast_hub() {
     let rules = [
-        Rule::new("publishes", Dot, "a message"),
-        Rule::new("missed 0", Dot, "a message"),
-        Rule::new("missed", RedDot, "received after missing some"),
+        Rule::new("loses", RedCross, "lost: a newer one took its place"),
+        Rule::new("#", Dot, "a message"),
     ];
     let runs = record_runs(&programs::BROADCAST_HUB, &rules);
-    assert_eq!(counts(&runs, "subscriber 2"), [3, 4, 5, 6]);
-    assert_eq!(times(&runs, "subscriber 2"), [1400, 2100, 2800, 3500]);
-    assert_eq!(times(&runs, "subscriber 1"), [1000; 4]);
+    assert_eq!(counts(&runs, "loses"), [2, 1, 0]);
+    assert_eq!(counts(&runs, "(missed 1)"), [2, 1, 0]);
+    assert_eq!(times(&runs, "subscriber 2"), [1000, 1500, 2000]);
+    assert_eq!(times(&runs, "subscriber 1"), [800; 3]);
 }
 
 #[test]
@@ -102,11 +108,12 @@ fn two_phase_commit() {
     let rules = [
         Rule::new("prepare", GrayArrow, "prepare"),
         Rule::new("votes yes", OrangeArrow, "votes yes"),
-        Rule::new("votes no", DashedArrow, "votes no"),
+        Rule::new("votes no", RedDashedArrow, "votes no"),
+        Rule::new("writes", Bar, "writes the commit record"),
         Rule::new("Committed", BlueArrow, "commit"),
-        Rule::new("Aborted", BlueArrow, "abort"),
+        Rule::new("Aborted", RedArrow, "abort"),
         Rule::new("acknowledges", GreenArrow, "acknowledges"),
-        Rule::new("reserves", PaleBar, "holds a reservation"),
+        Rule::new("reserves", PaleBar, "holds a place"),
         Rule::new("booked", Dot, "both are booked"),
         Rule::new("aborted", RedDot, "neither is booked"),
         Rule::new("phase 1", Moment, "phase 1 starts"),
@@ -114,6 +121,7 @@ fn two_phase_commit() {
     ];
     let runs = record_runs(&programs::TWO_PHASE_COMMIT, &rules);
     assert_eq!(counts(&runs, "airline: has 9 left"), [1, 0]);
+    assert_eq!(counts(&runs, "writes the commit record"), [0, 1]);
 }
 
 #[test]
@@ -148,12 +156,13 @@ fn bully() {
 #[test]
 fn ring() {
     let rules = [
-        Rule::new("5 wants", OrangeArrow, "5 wants to lead"),
+        Rule::new("highest) wants", OrangeArrow, "the highest running id wants to lead"),
         Rule::new("wants", GrayArrow, "a lower id wants to lead"),
         Rule::new("has won", BlueArrow, "announces the winner"),
         Rule::new("crashes", Cross, "crashed"),
+        Rule::new("has won", Moment, "all know the leader at {time}"),
     ];
     let runs = record_runs(&programs::RING, &rules);
     assert_eq!(times(&runs, "has won"), [1500, 1400, 1300, 800, 1500]);
-    assert_eq!(counts(&runs, "4 has won"), [0, 0, 0, 0, 5]);
+    assert_eq!(counts(&runs, "4 (the highest) has won"), [0, 0, 0, 0, 5]);
 }

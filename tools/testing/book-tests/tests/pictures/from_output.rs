@@ -6,13 +6,15 @@
 //! 0.1 s  node 1 -> node 2: Ok        is a message
 //! ```
 //!
-//! A word such as `#4` becomes a label. The lanes are in alphabetical order.
+//! A word such as `#4` becomes a label. A pale bar with a label shows an item that waits, and lasts
+//! until the next line with that label. A stack is as high as the first number in its line.
+//! The lanes are in alphabetical order.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::ms;
-use super::timeline::Shape::{self, Bar, DottedLine, Moment, PaleBar, RedBar, ThinLine};
+use super::timeline::Shape::{self, Bar, DottedLine, Moment, PaleBar, RedBar, Stack, ThinLine};
 use super::timeline::{Event, svg};
 
 /// How long a message takes in each of the programs that have a network.
@@ -20,7 +22,8 @@ const NETWORK_DELAY: Duration = Duration::from_millis(100);
 
 /// Says how to draw the lines that contain `text`. The first rule that matches applies.
 ///
-/// Rules for a `Moment` come last. Each marks its first line as the start of a phase.
+/// Rules for a `Moment` come last. Each marks its first line as the start of a phase, or the end of
+/// its last line if the legend contains `{time}`.
 pub(crate) struct Rule {
     pub text: &'static str,
     shape: Shape,
@@ -35,7 +38,7 @@ impl Rule {
 
 pub(crate) struct Line<'a> {
     /// Everything after the time.
-    pub text: &'a str,
+    text: &'a str,
     lane: &'a str,
     /// This differs from `lane` only for a message.
     end_lane: &'a str,
@@ -51,6 +54,10 @@ impl<'a> Line<'a> {
         let (lanes, _) = text.split_once(": ").expect("a line names its lane");
         let (lane, end_lane) = lanes.split_once(" -> ").unwrap_or((lanes, lanes));
         Self { text, lane, end_lane, start: seconds(start), end: seconds(end) }
+    }
+
+    fn label(&self) -> Option<&str> {
+        self.text.split(' ').find_map(|word| word.strip_prefix('#'))
     }
 
     fn is_message(&self) -> bool {
@@ -71,12 +78,10 @@ pub(crate) fn picture(
     until: Option<Duration>,
 ) -> String {
     let lines: Vec<_> = output.lines().map(Line::parse).collect();
-    let end = lines.iter().map(|line| line.end).max().unwrap();
     let mut events = events(&lines, rules);
     separate_overlapping_bars(&mut events);
 
-    let used = rules.iter().filter(|rule| output.contains(rule.text));
-    let mut legend: Vec<_> = used.map(|rule| (rule.shape, rule.legend)).collect();
+    let mut legend: Vec<_> = rules.iter().map(|rule| (rule.shape, rule.legend)).collect();
     legend.push((ThinLine, "running"));
     legend.dedup();
 
@@ -91,14 +96,24 @@ pub(crate) fn picture(
     }
     legend.retain(|(shape, _)| events.iter().any(|event| event.shape == *shape));
 
-    let lanes: BTreeSet<_> = events.iter().map(|event| event.lane.clone()).collect();
-    let phases: Vec<_> = rules.iter().filter(|rule| rule.shape == Moment).collect();
-    if phases.is_empty() {
-        events.push(Event::new(format!("done at {:.1} s", end.as_secs_f64()), Moment, end..end));
+    let mut lanes: BTreeSet<_> = events.iter().map(|event| event.lane.clone()).collect();
+    if events.iter().any(|event| event.shape == Stack) {
+        // A stack is in the first lane, and grows into two blank ones above it.
+        lanes.extend(["", " "].map(String::from));
     }
-    for phase in phases {
-        let start = lines.iter().find(|line| line.text.contains(phase.text)).unwrap().start;
-        events.push(Event::new(phase.legend, Moment, start..start));
+    let mut moments: Vec<_> = rules.iter().filter(|rule| rule.shape == Moment).collect();
+    if moments.is_empty() {
+        moments.push(&Rule { text: "", shape: Moment, legend: "done at {time}" });
+    }
+    for moment in moments {
+        let mut matching = lines.iter().filter(|line| line.text.contains(moment.text));
+        let time = if moment.legend.contains("{time}") {
+            matching.map(|line| line.end).max().unwrap()
+        } else {
+            matching.next().unwrap().start
+        };
+        let label = moment.legend.replace("{time}", &format!("{:.1} s", time.as_secs_f64()));
+        events.push(Event::new(label, Moment, time..time));
     }
     svg(title, &legend, Vec::from_iter(lanes), &events, until)
 }
@@ -109,15 +124,22 @@ fn events(lines: &[Line<'_>], rules: &[Rule]) -> Vec<Event> {
         let Some(rule) = rules.iter().find(|rule| line.text.contains(rule.text)) else { continue };
 
         let mut end = line.drawn_until();
-        if matches!(rule.shape, Bar | PaleBar | RedBar | DottedLine) && end == line.start {
+        if matches!(rule.shape, Bar | PaleBar | RedBar | Stack | DottedLine) && end == line.start {
             let mut later = lines[index + 1..].iter();
-            let next = later.find(|next| next.lane == line.lane && !next.is_message());
+            let next = if rule.shape == PaleBar && line.label().is_some() {
+                later.find(|next| next.label() == line.label())
+            } else {
+                later.find(|next| next.lane == line.lane && !next.is_message())
+            };
             end = next.expect("a later line says when this one ends").start;
             if end == line.start {
                 continue;
             }
         }
-        let label = line.text.split(' ').find_map(|word| word.strip_prefix('#'));
+        let label = match rule.shape {
+            Stack => line.text.split(' ').find(|word| word.parse::<u8>().is_ok()),
+            _ => line.label(),
+        };
         events.push(Event {
             end_lane: line.end_lane.to_owned(),
             label: label.map(str::to_owned),
@@ -130,7 +152,7 @@ fn events(lines: &[Line<'_>], rules: &[Rule]) -> Vec<Event> {
 /// Gives a lane as many rows as it has bars at the same time.
 fn separate_overlapping_bars(events: &mut [Event]) {
     let mut placed: Vec<&Event> = Vec::new();
-    for bar in events.iter_mut().filter(|event| event.shape == Bar) {
+    for bar in events.iter_mut().filter(|event| matches!(event.shape, Bar | PaleBar)) {
         while placed.iter().any(|other| other.lane == bar.lane && other.end > bar.start) {
             // This makes another lane, whose label looks the same.
             bar.lane.push(' ');

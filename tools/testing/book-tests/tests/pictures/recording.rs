@@ -3,13 +3,11 @@
 //! A line such as `const PERMITS: usize = 2; // Try 1 to 5.` declares a slider. `build.rs` compiles
 //! the example once for each value, and the book switches between the runs that are recorded here.
 
-use std::path::Path;
-
 use serde_json::json;
 
 use super::from_output::{Line, Rule, picture};
 use super::outputs::printed_by;
-use super::timeline::{ROOT, STYLE, compare_or_store, title};
+use super::timeline::{STYLE, compare_or_store, title};
 
 /// The example behind a picture. `build.rs` defines one for each core pattern.
 pub(crate) struct Program {
@@ -26,31 +24,20 @@ pub(crate) struct Position {
     pub main: fn(),
 }
 
-pub(crate) struct Run {
-    pub output: String,
-}
-
-impl Run {
-    pub(crate) fn lines(&self) -> impl Iterator<Item = Line<'_>> {
-        self.output.lines().map(Line::parse)
-    }
-}
-
-/// Runs a program in every position, and compares the stored pictures with these runs.
-pub(crate) fn record_runs(program: &Program, rules: &[Rule]) -> Vec<Run> {
+/// Runs a program in every position, and compares the stored pictures with its outputs.
+pub(crate) fn record_runs(program: &Program, rules: &[Rule]) -> Vec<String> {
     let Program { recipe, constant, default, positions } = *program;
-    let runs: Vec<_> =
-        positions.iter().map(|position| Run { output: printed_by(position.main) }).collect();
+    let outputs: Vec<_> = positions.iter().map(|position| printed_by(position.main)).collect();
 
     for rule in rules {
-        let is_used = runs.iter().any(|run| run.output.contains(rule.text));
+        let is_used = outputs.iter().any(|output| output.contains(rule.text));
         assert!(is_used, "the program never prints `{}`", rule.text);
     }
     // All positions share one time axis. Otherwise a faster run would look just as long.
-    let longest = runs.iter().flat_map(Run::lines).map(|line| line.drawn_until()).max();
+    let longest = outputs.concat().lines().map(|line| Line::parse(line).drawn_until()).max();
 
     let mut recordings = Vec::new();
-    for (position, Run { output }) in positions.iter().zip(&runs) {
+    for (position, output) in positions.iter().zip(&outputs) {
         // The title names the slider's value, because GitHub shows no slider.
         let title = title(recipe).replace(&default.to_string(), &position.value.to_string());
         // Only the book shows these, and its themes have their own colors.
@@ -62,13 +49,10 @@ pub(crate) fn record_runs(program: &Program, rules: &[Rule]) -> Vec<Run> {
             compare_or_store(&format!("docs/pictures/{recipe}.svg"), &svg);
         }
     }
-    let file = format!("docs/pictures/{recipe}.json");
-    if positions.len() == 1 {
-        assert!(!Path::new(ROOT).join(&file).exists(), "there is no slider, so delete {file}");
-    } else {
+    if positions.len() > 1 {
         let name = constant.to_lowercase().replace('_', " ");
         let slider = json!({ "default": default, "name": name, "runs": recordings });
-        compare_or_store(&file, &format!("{slider:#}\n"));
+        compare_or_store(&format!("docs/pictures/{recipe}.json"), &format!("{slider:#}\n"));
     }
-    runs
+    outputs
 }

@@ -12,7 +12,7 @@ use std::{env, fs};
 
 use Shape::{
     Bar, BlueArrow, Cross, DashedArrow, Dot, DottedLine, GrayArrow, GreenArrow, Moment,
-    OrangeArrow, PaleBar, RedBar, RedDot, ThinLine,
+    OrangeArrow, PaleBar, RedArrow, RedBar, RedCross, RedDashedArrow, RedDot, Stack, ThinLine,
 };
 
 pub(crate) const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
@@ -26,14 +26,19 @@ pub(crate) enum Shape {
     /// Arrows stay visible on this one.
     PaleBar,
     RedBar,
+    /// As many stripes on top of each other as the event's label says.
+    Stack,
     Dot,
     RedDot,
     Cross,
+    RedCross,
     GrayArrow,
     OrangeArrow,
     GreenArrow,
     BlueArrow,
     DashedArrow,
+    RedArrow,
+    RedDashedArrow,
     /// A labelled line across all lanes.
     Moment,
 }
@@ -46,7 +51,7 @@ pub(crate) struct Event {
     pub end_lane: String,
     pub start: Duration,
     pub end: Duration,
-    /// A number that is written above the start.
+    /// A number that is written on a bar, or above any other shape.
     pub label: Option<String>,
 }
 
@@ -160,15 +165,16 @@ const TITLE_HEIGHT: f64 = 25.0;
 const LEGEND_ROW_HEIGHT: f64 = 17.0;
 /// The colors for readers outside the book, which has its own.
 pub(crate) const STYLE: &str = "<style>
-svg { --ink: #1f2328; --soft: #59636e; --muted: #8c959f; --c1: #0969da; --c2: #bc4c00; --c3: #1a7f37; --bad: #cf222e }
+svg { --ink: #1f2328; --soft: #59636e; --muted: #8c959f; --c1: #0969da; --c2: #bc4c00; --c3: #1a7f37; --bad: #cf222e; --bg: #fff }
 @media (prefers-color-scheme: dark) {
-svg { --ink: #e6edf3; --soft: #9198a1; --muted: #6e7681; --c1: #4493f8; --c2: #f0883e; --c3: #3fb950; --bad: #f85149 } }
-.cb-ink { fill: var(--ink) } .cb-soft { fill: var(--soft) } .cb-c2 { fill: var(--c2) } .cb-s-c2 { stroke: var(--c2) }
+svg { --ink: #e6edf3; --soft: #9198a1; --muted: #6e7681; --c1: #4493f8; --c2: #f0883e; --c3: #3fb950; --bad: #f85149; --bg: #0d1117 } }
+.cb-ink { fill: var(--ink) } .cb-bg { fill: var(--bg) } .cb-soft { fill: var(--soft) } .cb-c2 { fill: var(--c2) } .cb-s-c2 { stroke: var(--c2) }
 .cb-works, .cb-s-c1 { fill: var(--c1); stroke: var(--c1) } .cb-failed { fill: var(--bad); stroke: var(--bad) }
 .cb-s-muted { stroke: var(--muted) } .cb-s-soft { stroke: var(--soft) } .cb-s-c3 { stroke: var(--c3) }
+.cb-halo { paint-order: stroke; stroke: var(--bg); stroke-linejoin: round; stroke-width: 5px }
 </style>";
 /// The SVG attributes of each shape. Later shapes are drawn over earlier ones.
-const ATTRIBUTES: [(Shape, &str); 14] = [
+const ATTRIBUTES: [(Shape, &str); 18] = [
     (
         DottedLine,
         r#"class="cb-s-muted" stroke-width="2" stroke-linecap="round" stroke-dasharray="0 5""#,
@@ -177,14 +183,18 @@ const ATTRIBUTES: [(Shape, &str); 14] = [
     (Bar, r#"class="cb-works" stroke-width="4" stroke-linejoin="round""#),
     (PaleBar, r#"class="cb-works" stroke-width="4" stroke-linejoin="round" opacity="0.2""#),
     (RedBar, r#"class="cb-failed" stroke-width="4" stroke-linejoin="round""#),
+    (Stack, r#"class="cb-s-c3" stroke-width="7""#),
     (Dot, r#"class="cb-s-c1" stroke-width="9" stroke-linecap="round""#),
     (RedDot, r#"class="cb-failed" stroke-width="9" stroke-linecap="round""#),
     (Cross, r#"class="cb-s-soft" stroke-width="2""#),
+    (RedCross, r#"class="cb-failed" stroke-width="2""#),
     (GrayArrow, r#"class="cb-s-soft" stroke-width="1.3""#),
     (OrangeArrow, r#"class="cb-s-c2" stroke-width="1.3""#),
     (GreenArrow, r#"class="cb-s-c3" stroke-width="1.3""#),
     (DashedArrow, r#"class="cb-s-c1" stroke-width="1.3" stroke-dasharray="6 3""#),
     (BlueArrow, r#"class="cb-s-c1" stroke-width="1.8""#),
+    (RedArrow, r#"class="cb-failed" stroke-width="1.8""#),
+    (RedDashedArrow, r#"class="cb-failed" stroke-width="1.3" stroke-dasharray="6 3""#),
     (Moment, r#"class="cb-s-c2" stroke-dasharray="2 2""#),
 ];
 
@@ -200,9 +210,9 @@ fn path(shape: Shape, start: Point, end: Point, half_height: f64) -> String {
     match shape {
         DottedLine if end.x - x < 6.0 => String::new(),
         DottedLine => format!("M{:.1} {y:.1}H{:.1}", x + 2.0, end.x - 3.0),
-        ThinLine | Moment => format!("M{x:.1} {y:.1}L{:.1} {:.1}", end.x, end.y),
+        ThinLine | Stack | Moment => format!("M{x:.1} {y:.1}L{:.1} {:.1}", end.x, end.y),
         Dot | RedDot => format!("M{x:.1} {y:.1}h0"),
-        Cross => format!("M{:.1} {:.1}l7 7m0-7l-7 7", x - 3.5, y - 3.5),
+        Cross | RedCross => format!("M{:.1} {:.1}l7 7m0-7l-7 7", x - 3.5, y - 3.5),
         Bar | PaleBar | RedBar => {
             // The outline extends two pixels beyond the path.
             let left = x + 2.0;
@@ -213,7 +223,8 @@ fn path(shape: Shape, start: Point, end: Point, half_height: f64) -> String {
                 y + half_height
             )
         }
-        GrayArrow | OrangeArrow | GreenArrow | BlueArrow | DashedArrow => {
+        GrayArrow | OrangeArrow | GreenArrow | BlueArrow | DashedArrow | RedArrow
+        | RedDashedArrow => {
             // The head is two strokes of 6 pixels, each at 0.45 radians to the shaft.
             let direction = (end.y - y).atan2(end.x - x);
             let mut arrow = format!("M{x:.1} {y:.1}L{:.1} {:.1}", end.x, end.y);
@@ -238,7 +249,7 @@ fn draw_legend(legend: &[(Shape, &str)], top: f64) -> (String, f64) {
     let mut svg = String::new();
     let mut cursor = Point { x: 2.0, y: top + LEGEND_ROW_HEIGHT / 2.0 };
     for &(shape, meaning) in legend {
-        let is_point = matches!(shape, Dot | RedDot | Cross);
+        let is_point = matches!(shape, Dot | RedDot | Cross | RedCross);
         let sample_width = if is_point { 13.0 } else { 22.0 };
         let width = sample_width + meaning.len() as f64 * SMALL_LETTER_WIDTH;
         if cursor.x + width > WIDTH {
@@ -252,7 +263,7 @@ fn draw_legend(legend: &[(Shape, &str)], top: f64) -> (String, f64) {
 
         let label_position = Point { x: cursor.x + sample_width, y: cursor.y + 4.0 };
         svg += &text("cb-soft", "start", label_position, meaning);
-        cursor.x += width + 10.0;
+        cursor.x += width + 13.0;
     }
     (svg, cursor.y + LEGEND_ROW_HEIGHT / 2.0)
 }
@@ -306,6 +317,11 @@ impl Layout {
         }
         let start = Point { x, y: self.y(&event.lane) };
         let end = Point { x: self.x(event.end), y: self.y(&event.end_lane) };
+        if event.shape == Stack {
+            let count: u8 = event.label.as_ref().unwrap().parse().unwrap();
+            let stripe = |y| path(Stack, Point { y, ..start }, Point { y, ..end }, 0.0);
+            return (0..count).map(|row| stripe(start.y - 9.0 * f64::from(row))).collect();
+        }
         path(event.shape, start, end, self.lane_height.min(30.0) * 0.31 - 2.0)
     }
 
@@ -318,8 +334,15 @@ impl Layout {
         }
         for event in events {
             let Some(label) = &event.label else { continue };
-            let position = Point { x: self.x(event.start) - 2.0, y: self.y(&event.lane) - 5.0 };
-            svg += &text("cb-ink", "end", position, label);
+            let start = self.x(event.start);
+            let y = self.y(&event.lane);
+            let middle = Point { x: start.midpoint(self.x(event.end)) - 0.75, y: y + 4.5 };
+            svg += &match event.shape {
+                Stack => continue,
+                Bar | RedBar => text("cb-bg", "middle", middle, label),
+                PaleBar => text("cb-ink", "middle", middle, label),
+                _ => text("cb-ink cb-halo", "middle", Point { x: start, y: y - 7.0 }, label),
+            };
         }
         for moment in events.iter().filter(|event| event.shape == Moment) {
             let half_width = moment.lane.len() as f64 * LETTER_WIDTH / 2.0;
@@ -341,7 +364,6 @@ pub(crate) fn svg(
     let layout = Layout::new(lanes, events, until);
 
     let mut body = text("cb-ink", "start", Point { x: 2.0, y: 14.0 }, title);
-    body += &layout.draw_labels(events);
     for (shape, attributes) in ATTRIBUTES {
         let of_this_shape = events.iter().filter(|event| event.shape == shape);
         let paths: String = of_this_shape.map(|event| layout.path_of(event)).collect();
@@ -353,6 +375,7 @@ pub(crate) fn svg(
             writeln!(body, "<path {attributes} d=\"{paths}\"/>").unwrap();
         }
     }
+    body += &layout.draw_labels(events);
 
     let axis = Point { x: layout.left, y: layout.bottom + 7.0 };
     let arrow = path(GrayArrow, axis, Point { x: WIDTH - 2.0, ..axis }, 0.0);
