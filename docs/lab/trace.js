@@ -73,7 +73,7 @@
     // Capture the arrow keys, or mdBook would turn the page.
     addEventListener('keydown', event => {
         const distance = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
-        if (!distance || event.altKey || event.ctrlKey || event.metaKey || event.target.closest('dialog')) return;
+        if (!distance || event.altKey || event.ctrlKey || event.metaKey || event.target.closest('dialog, code[tabindex]')) return;
         event.preventDefault();
         event.stopPropagation();
         move(distance);

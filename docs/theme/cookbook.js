@@ -61,9 +61,26 @@ function fitDiagrams() {
     }
 }
 
+// Code that scrolls sideways can be reached with Tab. Not every browser does that by itself.
+function markScrollingCode() {
+    for (const code of document.querySelectorAll('main pre > code')) {
+        if (code.scrollWidth > code.clientWidth) code.tabIndex = 0;
+        else code.removeAttribute('tabindex');
+    }
+}
+
+// Keep the events that scroll it from mdBook, which turns the page on an arrow key and opens the sidebar on a swipe.
+for (const type of ['keydown', 'touchstart']) {
+    document.querySelector('main').addEventListener(type, event => {
+        const scrolls = type === 'touchstart' || event.key === 'ArrowLeft' || event.key === 'ArrowRight';
+        if (scrolls && event.target.closest('code[tabindex]')) event.stopPropagation();
+    }, { passive: true });
+}
+
 function fitToScreen() {
     fitTables();
     fitDiagrams();
+    markScrollingCode();
 }
 
 let fittedWidth;
@@ -72,4 +89,5 @@ new ResizeObserver(([{ contentRect }]) => {
     fittedWidth = contentRect.width;
 }).observe(document.querySelector('main'));
 document.fonts.addEventListener('loadingdone', fitToScreen);
+document.addEventListener('toggle', fitToScreen, true); // What is inside a closed `details` has no width.
 fitToScreen();

@@ -1,12 +1,12 @@
 //! Navigation, and whether the book's pages fit the screen.
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
 use serde_json::json;
 use test_support::browser::fantoccini::key::Key;
 
 use crate::reader::Reader;
 
-/// Lists what is cut off or scrolls sideways, and words in tables that are split across lines.
+/// Lists what is cut off or scrolls sideways, code that wraps, and words that are split in tables.
 ///
 /// Code may scroll on a phone, and so may the output of a program at any width.
 const PROBLEMS: &str = r"
@@ -18,6 +18,11 @@ const PROBLEMS: &str = r"
         const scrolls = element.clientWidth > 0 && element.scrollWidth > element.clientWidth + 1
             && getComputedStyle(element).display !== 'inline';
         if (scrolls || element.getBoundingClientRect().right > width + 1) problems.push(element.outerHTML.slice(0, 90));
+    }
+    for (const code of document.querySelectorAll('main pre > code')) {
+        const height = code.offsetHeight;
+        code.style.whiteSpace = 'pre';
+        if (code.offsetHeight < height) problems.push(`this code wraps: ${code.textContent.slice(0, 60)}`);
     }
     for (const table of document.querySelectorAll('main table')) {
         const texts = document.createTreeWalker(table, NodeFilter.SHOW_TEXT);
@@ -65,6 +70,26 @@ pub(crate) async fn skip_to_the_text(reader: &Reader<'_>) -> anyhow::Result<()> 
         reader.client.active_element().await?.send_keys(&key).await?;
         reader.find(&format!("{focused}:focus")).await?;
     }
+    Ok(())
+}
+
+/// Scrolls a long line of code, which must neither turn the page nor open the sidebar.
+pub(crate) async fn scroll_code(reader: &Reader<'_>) -> anyhow::Result<()> {
+    let code = "pre > code[tabindex='0']";
+    reader.open("patterns/semaphore/README.html").await?;
+    reader.find(code).await?.send_keys(&Key::Right).await?;
+    let scroll = "const code = document.querySelector(arguments[0]);
+        return code.scrollLeft > 0 || new Promise(done => code.onscroll = () => done(true))";
+    reader.run::<bool>(scroll, json!(code)).await.context("the arrow key does not scroll")?;
+
+    // WebDriver's finger is too slow for a swipe on a busy machine.
+    let swipe = "const target = document.querySelector(arguments[0]);
+        for (const [type, clientX] of [['touchstart', 30], ['touchmove', 300]]) {
+            target.dispatchEvent(Object.assign(new Event(type, { bubbles: true }), { touches: [{ clientX }] }));
+        }
+        return document.documentElement.classList.contains('sidebar-visible')";
+    ensure!(!reader.run::<bool>(swipe, json!(code)).await?, "a swipe on code opens the sidebar");
+    ensure!(reader.run::<bool>(swipe, json!("main h1")).await?, "no swipe opens the sidebar");
     Ok(())
 }
 

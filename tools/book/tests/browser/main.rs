@@ -52,7 +52,8 @@ async fn links_lead_to_their_pages_and_the_main_pages_fit_the_screen() {
     with_reader(async |reader| {
         layout::navigate(reader).await?;
         layout::skip_to_the_text(reader).await?;
-        layout::check_main_pages(reader).await
+        layout::check_main_pages(reader).await?;
+        if reader.is_on_phone() { layout::scroll_code(reader).await } else { Ok(()) }
     })
     .await;
 }
@@ -84,7 +85,7 @@ async fn the_game_the_lab_and_the_traces_play_to_the_end() {
 }
 
 #[tokio::test]
-async fn a_slider_changes_the_code_the_output_and_the_picture_without_a_server() {
+async fn a_slider_changes_the_picture_without_a_server() {
     with_static_files(&["--no-wasm"], sliders::move_every_slider).await;
 }
 
