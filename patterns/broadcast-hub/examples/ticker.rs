@@ -157,20 +157,32 @@ fn watch_for_silence(connection: &TcpStream) -> io::Result<()> {
     socket.set_tcp_keepalive(&keepalive)
 }
 
-/// A client connects three times, and three prices are published each time it is away.
+/// A client receives two prices, is away for the next three, and reconnects.
 async fn demo(url: &str, ticker: &Ticker) -> Result<(), Box<dyn Error>> {
     let client = reqwest::Client::builder().no_proxy().build()?;
-    for last_id in [0, 3, 6] {
-        for value in [1.07, 1.08, 1.09] {
-            ticker.publish(value);
-        }
+    let request = || client.get(format!("{url}/prices"));
+    println!("A server streams numbered prices, and keeps the last {HISTORY_LENGTH} in a history.");
 
-        let request = client.get(format!("{url}/prices")).header("Last-Event-ID", last_id);
-        let mut response = request.send().await?;
-        let ids = read_ids(&mut response, 3).await?;
-        println!("After price {last_id} the client receives {ids:?}.");
-        assert_eq!(ids, [last_id + 1, last_id + 2, last_id + 3]);
+    println!("\nA client connects. The server then publishes prices 1 and 2.");
+    let mut response = request().send().await?;
+    ticker.publish(1.07);
+    ticker.publish(1.08);
+    let live = read_ids(&mut response, 2).await?;
+    println!("  The client receives {live:?} live, through the hub.");
+
+    println!("The client disconnects. The server publishes prices 3, 4 and 5 without it.");
+    drop(response);
+    for value in [1.09, 1.06, 1.05] {
+        ticker.publish(value);
     }
+
+    println!("The client reconnects, and says that the last price it saw was number 2.");
+    let mut response = request().header("Last-Event-ID", 2).send().await?;
+    let missed = read_ids(&mut response, 3).await?;
+    println!("  The client receives {missed:?} from the history.");
+
+    assert_eq!([live, missed].concat(), [1, 2, 3, 4, 5]);
+    println!("\nThe client got every price once and in order, although it was away for three.");
     Ok(())
 }
 
