@@ -180,6 +180,7 @@ impl RateLimiter {
     /// # Cancel safety
     ///
     /// A call that is cancelled during a request to Redis may still take the token.
+    /// A waiting call that is neither polled nor dropped blocks the waiters behind it.
     pub async fn acquire(&self) -> Result<(), RedisError> {
         self.acquire_many(1).await
     }

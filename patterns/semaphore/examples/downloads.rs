@@ -22,6 +22,10 @@ async fn main() {
             log(&format!("file {file}: finishes"));
             drop(permit);
         });
+        // A finished task keeps its memory until it is joined.
+        while let Some(finished) = downloads.try_join_next() {
+            finished.unwrap();
+        }
     }
     downloads.join_all().await;
 }
