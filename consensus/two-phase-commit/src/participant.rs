@@ -18,6 +18,8 @@ use super::protocol::{Outcome, ParticipantId, TxId};
 /// lost. The coordinator copes with that, and treats a panic like an error.
 pub trait Participant: Send + Sync {
     /// Returns the ID of this store, which decides its place in the order of preparing.
+    ///
+    /// Several coordinators, each with its own log, can share a store if all give it the same ID.
     fn id(&self) -> ParticipantId;
 
     /// Commits or aborts a transaction, and returns `Ok` only once that is durable.
