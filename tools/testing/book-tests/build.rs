@@ -98,6 +98,7 @@ fn core_pattern(folder: &str) -> String {
 
     let (_group, recipe) = folder.split_once('/').unwrap();
     let name = recipe.replace('-', "_");
+    assert!(code.matches("; // Try ").count() <= 1, "{example} can have only one slider");
     let slider = code.lines().find(|line| line.contains("; // Try ")).unwrap_or(NO_SLIDER);
     let words: Vec<_> = slider.split(' ').map(|word| word.trim_matches([':', ';', '.'])).collect();
     let ["const", constant, _, "=", default, "//", "Try", first, "to", last] = words[..] else {

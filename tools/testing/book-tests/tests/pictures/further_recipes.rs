@@ -27,8 +27,8 @@ fn check_program(folder: &str) {
     let page = read(&file);
     let example = read(&format!("{folder}/{}", between(&page, "[this program](", ")")));
     let (_comment, code) = example.split_once("\n\n").unwrap();
-    let shown = between(&page, "```rust\n", "```");
-    compare_or_store(&file, &page.replacen(shown, code, 1));
+    let shown = format!("```rust\n{}", between(&page, "```rust\n", "```"));
+    compare_or_store(&file, &page.replacen(&shown, &format!("```rust\n{code}"), 1));
 }
 
 /// Also compares the page's picture with the output that the page shows.

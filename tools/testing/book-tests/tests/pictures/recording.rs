@@ -3,11 +3,13 @@
 //! A line such as `const PERMITS: usize = 2; // Try 1 to 5.` declares a slider. `build.rs` compiles
 //! the example once for each value, and the book switches between the runs that are recorded here.
 
+use std::path::Path;
+
 use serde_json::json;
 
 use super::from_output::{Line, Rule, picture};
 use super::outputs::printed_by;
-use super::timeline::{STYLE, compare_or_store, title};
+use super::timeline::{ROOT, STYLE, compare_or_store, title};
 
 /// The example behind a picture. `build.rs` defines one for each core pattern.
 pub(crate) struct Program {
@@ -27,6 +29,10 @@ pub(crate) struct Position {
 /// Runs a program in every position, and compares the stored pictures with its outputs.
 pub(crate) fn record_runs(program: &Program, rules: &[Rule]) -> Vec<String> {
     let Program { recipe, constant, default, positions } = *program;
+    assert!(
+        positions.iter().any(|position| position.value == default),
+        "the slider omits {default}"
+    );
     let outputs: Vec<_> = positions.iter().map(|position| printed_by(position.main)).collect();
 
     for rule in rules {
@@ -49,10 +55,13 @@ pub(crate) fn record_runs(program: &Program, rules: &[Rule]) -> Vec<String> {
             compare_or_store(&format!("docs/pictures/{recipe}.svg"), &svg);
         }
     }
-    if positions.len() > 1 {
+    let file = format!("docs/pictures/{recipe}.json");
+    if positions.len() == 1 {
+        assert!(!Path::new(ROOT).join(&file).exists(), "there is no slider, so delete {file}");
+    } else {
         let name = constant.to_lowercase().replace('_', " ");
         let slider = json!({ "default": default, "name": name, "runs": recordings });
-        compare_or_store(&format!("docs/pictures/{recipe}.json"), &format!("{slider:#}\n"));
+        compare_or_store(&file, &format!("{slider:#}\n"));
     }
     outputs
 }
