@@ -23,7 +23,7 @@ fn uncontended(group: &mut Group<'_>) {
 }
 
 const CONTENDED: &str =
-    "Five nodes on several threads replace their leader. The time includes a timeout of 30 ms.";
+    "Five nodes on several threads replace their leader. The election timeout is 30 ms.";
 
 fn contended(group: &mut Group<'_>) {
     group.bench_function("channel", in_real_time::<channel::Node>);
