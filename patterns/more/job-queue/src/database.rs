@@ -187,7 +187,7 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
     /// # Cancel safety
     ///
     /// This method is cancel safe: a job that was already on its way returns to the queue, and no
-    /// attempt is counted.
+    /// attempt is counted. A future that is kept but not polled holds a job until its lease ends.
     pub async fn next(&self) -> Result<Lease<T>> {
         loop {
             let mut claim = self.writer.claim().await?;
