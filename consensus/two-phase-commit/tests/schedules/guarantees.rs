@@ -8,8 +8,8 @@
 //! Code inside `calm` runs under one schedule only, which keeps setup out of the search.
 
 use std::sync::Arc;
-use std::thread;
 use std::time::Duration;
+use std::{panic, thread};
 
 use interleave::{calm, holds};
 
@@ -58,7 +58,10 @@ fn recovery_does_not_abort_a_transaction_that_is_about_to_commit() {
 
 /// A log that stores its first record, and whose later syncs fail.
 #[derive(Debug, Default)]
-struct FailingLog(MemoryLog);
+struct FailingLog {
+    records: MemoryLog,
+    panics: bool,
+}
 
 impl Log for FailingLog {
     fn recover(&mut self) -> Vec<Record> {
@@ -66,11 +69,15 @@ impl Log for FailingLog {
     }
 
     fn append(&self, record: &Record) -> Result<(), BoxError> {
-        self.0.append(record)
+        self.records.append(record)
     }
 
     fn sync(&self) -> Result<(), BoxError> {
-        if self.0.clone().recover().len() > 1 { Err("the disk failed".into()) } else { Ok(()) }
+        match self.records.clone().recover().len() {
+            1 => Ok(()),
+            _ if self.panics => panic::resume_unwind(Box::new("on purpose")),
+            _ => Err("the disk failed".into()),
+        }
     }
 }
 
@@ -98,4 +105,23 @@ fn when_the_log_fails_every_caller_gets_an_error_and_no_participant_is_told_an_o
         });
     });
     assert!(schedules > 5, "{schedules}");
+}
+
+#[test]
+fn a_log_that_panics_leaves_no_caller_waiting() {
+    holds(1, || {
+        interleave::threads_may_panic();
+        let bank = new_bank();
+        let log = FailingLog { panics: true, ..FailingLog::default() };
+        let coordinator = idle_coordinator(log, vec![bank.clone()]);
+        let callers = [(); 2].map(|()| {
+            let coordinator = Arc::clone(&coordinator);
+            let bank = bank.clone();
+            thread::spawn(move || coordinator.commit([bank.operation("1")]))
+        });
+        for caller in callers {
+            assert!(!matches!(caller.join(), Ok(Ok(()))));
+        }
+        calm(|| drop(coordinator));
+    });
 }
