@@ -30,6 +30,7 @@ mod lock {
     #[path = "../../src/config.rs"]
     mod config;
     mod guarantees;
+    mod merging;
     mod programs;
     #[path = "../../src/lock.rs"]
     pub mod variant;

@@ -79,13 +79,14 @@ impl Peers {
         if commits {
             world.commit(&self.log);
         }
-        world.run.unanswered_requests += 1;
 
         let index = world.run.accepted.get(&term).copied().unwrap_or(0);
         let prev_log = EntryId { term: if index == 0 { 0 } else { term }, index };
         let entries = self.log[index..].to_vec();
         let body = Body::AppendEntries { prev_log, entries, leader_commit: world.committed.len() };
-        Message { from: self.leader.unwrap(), to: 1, term, body }
+        let request = Message { from: self.leader.unwrap(), to: 1, term, body };
+        world.run.unanswered.push(request.clone());
+        request
     }
 }
 

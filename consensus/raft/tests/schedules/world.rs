@@ -43,7 +43,7 @@ pub(super) struct World {
 pub(super) struct Run {
     /// The node must apply the log up to this index, unless it leaves this term.
     pub(super) due: (Term, Index),
-    pub(super) unanswered_requests: usize,
+    pub(super) unanswered: Vec<Message<u32>>,
     pub(super) leaders: BTreeMap<Term, NodeId>,
     /// How much of its leader's log the node has acknowledged in each term.
     pub(super) accepted: BTreeMap<Term, Index>,
@@ -110,9 +110,17 @@ impl World {
             Body::Rejected { .. } => true,
         };
         assert!(term < self.term || term == self.term && is_saved, "{body:?} is not saved");
-        if !matches!(body, Body::RequestVote { .. } | Body::AppendEntries { .. }) {
-            self.run.unanswered_requests = self.run.unanswered_requests.saturating_sub(1);
-        }
+
+        // Replies can be merged, so one answers all the requests that it covers.
+        let is_covered = |request: &Message<u32>| match (&request.body, &body) {
+            (
+                Body::AppendEntries { prev_log, entries, .. },
+                Body::AppendAccepted { match_index },
+            ) => request.term == term && prev_log.index + entries.len() <= *match_index,
+            (_, Body::Rejected { .. }) => request.term < term,
+            _ => false,
+        };
+        self.run.unanswered.retain(|request| request.from != to || !is_covered(request));
     }
 
     fn apply(&mut self, command: u32) {
@@ -248,7 +256,7 @@ impl Shared {
         }
 
         let World { size, term, log, run, .. } = &*world;
-        assert_eq!(run.unanswered_requests, 0, "a message has not been handled");
+        assert_eq!(run.unanswered, [], "a message has not been handled");
         assert_eq!(leader, run.leaders.get(term).copied());
         if leader == Some(1) {
             // In the lock variant, the nodes 4 and 5 never get their messages.
