@@ -12,11 +12,12 @@ use std::path::{Path, PathBuf};
 use std::process::{self, Stdio};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
-use std::{env, thread};
+use std::{env, fs, thread};
 
 use crossbeam_channel::{Receiver, Sender, bounded};
 use raft::{NodeId, ProposeError};
 use store::{Client, Command, Reply};
+use tcp_cluster::folder::SETTINGS;
 use tcp_cluster::process::{Process, exit_with_parent, free_addresses};
 
 use crate::TIMEOUT;
@@ -33,7 +34,9 @@ fn the_history_is_linearizable_although_nodes_are_killed() {
     if let Ok(json) = env::var(NODE) {
         exit_with_parent();
         let (id, folder, addresses): (_, PathBuf, Vec<_>) = serde_json::from_str(&json).unwrap();
-        store::run_node(id, &folder, &addresses).unwrap();
+        // A node can be killed during its first start. A real script must never decide this.
+        let is_new = !folder.join(SETTINGS).exists();
+        store::run_node(id, &folder, is_new, &addresses).unwrap();
     }
 
     let seconds = env::var("CHAOS_SECONDS").map_or(0, |text| text.parse().unwrap());
@@ -71,23 +74,41 @@ fn twenty_rolling_restarts_never_pause_the_clients_for_three_seconds() {
 fn a_write_is_not_sent_to_a_frozen_node_and_so_can_be_retried() {
     let frozen = TcpListener::bind("127.0.0.1:0").unwrap();
     let put = Command::Put { key: "a".into(), value: "b".into() };
-    let reply = Client::new(&[frozen.local_addr().unwrap()]).send(&put);
+    let reply = Client::new(&[frozen.local_addr().unwrap()]).send(&put).unwrap();
     assert_eq!(reply, Err(ProposeError::NotLeader { leader: None }));
 }
 
 #[test]
-fn a_folder_that_was_used_with_another_list_of_nodes_is_refused() {
+fn a_client_with_another_list_is_refused_and_told_the_list_that_the_folder_records() {
     let folder = tempfile::tempdir().unwrap();
-    let open = |ports: &[u16]| {
-        let addresses: Vec<_> = ports.iter().map(|&port| ([127, 0, 0, 1], port).into()).collect();
-        store::open(1, folder.path(), &addresses).map(drop)
-    };
-    open(&[1, 2, 3]).unwrap();
-    for ports in [&[1][..], &[1, 2, 3, 4], &[1, 2, 4], &[1, 3, 2]] {
-        let error = open(ports).unwrap_err().to_string();
-        assert!(error.contains("127.0.0.1:1 127.0.0.1:2 127.0.0.1:3"), "{error}");
+    let [a, b, c] = free_addresses(3).unwrap()[..] else { unreachable!() };
+    // As on real machines, two nodes have the same port. The second one never runs.
+    let twin = SocketAddr::from(([127, 0, 0, 2], a.port()));
+    let _node = start_node(1, folder.path(), &[a, twin, b]);
+    let settings = format!("node 1 of the store on {a} {twin} {b}");
+
+    for list in [&[a][..], &[a, twin, b, c], &[a, twin, c], &[a, b, twin], &[twin, a, b]] {
+        let start = Instant::now();
+        let refusal = loop {
+            let mut client = Client::new(list);
+            client.current = list.iter().position(|&address| address == a).unwrap();
+            if let Err(refusal) = client.send(&Command::Get { key: "a".into() }) {
+                break refusal.to_string();
+            }
+            assert!(start.elapsed() < TIMEOUT, "{list:?} is not refused");
+        };
+        assert!(refusal.contains(&settings), "{refusal}");
     }
-    open(&[1, 2, 3]).unwrap();
+    assert!(fs::read_to_string(folder.path().join(SETTINGS)).unwrap().contains(&settings));
+}
+
+#[test]
+fn a_first_start_on_a_busy_port_leaves_no_folder() {
+    let parent = tempfile::tempdir().unwrap();
+    let busy = TcpListener::bind("127.0.0.1:0").unwrap();
+    let folder = parent.path().join("1");
+    store::run_node(1, &folder, true, &[busy.local_addr().unwrap()]).unwrap_err();
+    assert!(!folder.exists());
 }
 
 /// Says which nodes are killed together.
@@ -110,7 +131,7 @@ struct Operation {
 impl Operation {
     fn run(client: &mut Client<'_>, command: Command) -> Self {
         let start = Instant::now();
-        let reply = client.send(&command);
+        let reply = client.send(&command).unwrap();
         Self { command, reply, start, end: Instant::now() }
     }
 }
@@ -239,13 +260,8 @@ struct Cluster<'a> {
 impl Cluster<'_> {
     fn start_missing(&mut self) {
         for id in 1..=3 {
-            self.running.entry(id).or_insert_with(|| {
-                let arguments = (id, self.folder.join(id.to_string()), self.addresses);
-                let mut command = process::Command::new(env::current_exe().unwrap());
-                command.args(["--exact", TEST, "--nocapture"]).stdout(Stdio::null());
-                command.env(NODE, serde_json::to_string(&arguments).unwrap());
-                Process::spawn(&mut command).unwrap()
-            });
+            let folder = self.folder.join(id.to_string());
+            self.running.entry(id).or_insert_with(|| start_node(id, &folder, self.addresses));
         }
     }
 
@@ -259,6 +275,13 @@ impl Cluster<'_> {
         }
         self.running.retain(|id, _| !ids.contains(id));
     }
+}
+
+fn start_node(id: NodeId, folder: &Path, addresses: &[SocketAddr]) -> Process {
+    let mut command = process::Command::new(env::current_exe().unwrap());
+    command.args(["--exact", TEST, "--nocapture"]).stdout(Stdio::null());
+    command.env(NODE, serde_json::to_string(&(id, folder, addresses)).unwrap());
+    Process::spawn(&mut command).unwrap()
 }
 
 /// The period in which a key must have had one value, according to the operations on that value.

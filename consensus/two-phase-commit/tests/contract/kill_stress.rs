@@ -6,12 +6,13 @@
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::{self, Command, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
 use parking_lot::Mutex;
+use tcp_cluster::folder::SETTINGS;
 use tcp_cluster::process::{Process, exit_with_parent, free_addresses};
 use two_phase_commit::log::{DiskLog, Log};
 use two_phase_commit::protocol::Record;
@@ -24,6 +25,8 @@ use crate::support::wait_until;
 const NODES: usize = 4;
 const INITIAL_BALANCE: i64 = 100_000_000;
 const OVERDRAFT: u32 = 1_000_000_000;
+/// The exit code of a node whose folder was used with other settings.
+const REFUSED: i32 = 3;
 
 #[test]
 fn random_kills_leave_no_transfer_half_committed() {
@@ -48,6 +51,21 @@ fn a_client_whose_coordinator_dies_is_told_that_the_outcome_is_unknown() {
 
     let error = Transfer { from: 1, to: 2, amount: 1 }.send(coordinator).unwrap_err();
     assert!(error.starts_with("outcome unknown"), "{error}");
+}
+
+#[test]
+fn a_folder_is_refused_to_another_bank_and_to_a_coordinator_with_other_banks() {
+    let folder = tempfile::tempdir().unwrap();
+    let [coordinator, one, two, other] = free_addresses(4).unwrap()[..] else { unreachable!() };
+    let nodes = [0, 1, 2].map(|index| start_node(index, &[coordinator, one, two], folder.path()));
+    wait_until(|| Transfer { from: 1, to: 2, amount: 1 }.send(coordinator) == Ok(Ok(())));
+    drop(nodes);
+
+    for (index, addresses) in [(0, [coordinator, two, one]), (1, [coordinator, other, two])] {
+        let mut node = start_node(index, &addresses, folder.path());
+        wait_until(|| node.0.try_wait().unwrap().is_some());
+        assert_eq!(node.0.wait().unwrap().code(), Some(REFUSED));
+    }
 }
 
 /// A process that stayed up with a log that has failed would keep money reserved forever.
@@ -194,12 +212,16 @@ fn node_process() {
     let addresses = env::var("ADDRESSES").unwrap();
     let addresses: Vec<SocketAddr> = addresses.split(' ').flat_map(str::parse).collect();
 
+    // A node can be killed during its first start. A real script must never decide this.
+    let is_new = !Path::new(&folder).join(SETTINGS).exists();
     let result = match index.parse().unwrap() {
         0 => {
             let banks = (1..).zip(addresses[1..].iter().copied()).collect();
-            node::run_coordinator(addresses[0], folder.as_ref(), banks, Duration::ZERO)
+            node::run_coordinator(addresses[0], folder.as_ref(), is_new, banks, Duration::ZERO)
         }
-        bank => node::run_bank(addresses[bank], folder.as_ref(), INITIAL_BALANCE),
+        bank => node::run_bank(addresses[bank], folder.as_ref(), is_new, INITIAL_BALANCE),
     };
-    result.unwrap();
+    let error = result.unwrap_err().to_string();
+    assert!(error.contains("other settings"), "{error}");
+    process::exit(REFUSED);
 }
