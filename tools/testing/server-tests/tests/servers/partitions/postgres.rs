@@ -127,7 +127,7 @@ async fn etl_retries_and_then_copies_every_order() {
     let (server, far_url) = start_server().await;
     let orders = "SELECT CAST(generate_series(1, 5000) AS BIGINT) AS number, 12.50 AS price";
     server.sql(&format!("CREATE TABLE orders AS {orders}")).await;
-    // `etl` sets nothing on the server, so it relies on this advice from `postgresql.md`.
+    // `etl` sets only `tcp_user_timeout`, and relies on the keepalives that `postgresql.md` advises.
     let page = include_str!("../../../../../../docs/postgresql.md");
     let advice = page.split("```").find(|block| block.starts_with("sql\nALTER ROLE")).unwrap();
     server.sql(advice.strip_prefix("sql").unwrap()).await;

@@ -160,9 +160,14 @@ async fn the_pool_replaces_a_connection_whose_writes_do_not_arrive() {
     use pages::pool::{check, connect, say_hello};
 
     let listener = TcpListener::bind(far(4000)).await.unwrap();
+    tokio::spawn(async move {
+        while let Ok((connection, _)) = listener.accept().await {
+            let (mut reader, mut writer) = connection.into_split();
+            tokio::spawn(async move { tokio::io::copy(&mut reader, &mut writer).await });
+        }
+    });
     let pool = Pool::new(1, connect, check, |_| true);
     say_hello(&pool).await.unwrap();
-    let _first = listener.accept().await.unwrap();
 
     let mut partition = Partition::start(&[far(4000)]).await;
     partition.expect(20, "a call fails", async || say_hello(&pool).await.is_err()).await;
