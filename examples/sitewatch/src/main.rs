@@ -101,7 +101,7 @@ async fn serve(config: Config) -> anyhow::Result<Vec<String>> {
     });
 
     let monitor = Monitor {
-        client: probe::client()?,
+        client: probe::client(&board.config.sites)?,
         permits: Semaphore::new(board.config.limit),
         board,
         results,

@@ -11,8 +11,13 @@ use crate::resolver::Resolver;
 
 const MAX_RESPONSE_BYTES: usize = 1 << 20;
 
-pub(crate) fn client() -> reqwest::Result<Client> {
-    Client::builder()
+pub(crate) fn client(sites: &[Site]) -> reqwest::Result<Client> {
+    let mut client = Client::builder();
+    // A proxy cannot reach the sites of the demonstration, which run on this machine.
+    if sites.iter().all(|site| site.url.host_str() == Some("127.0.0.1")) {
+        client = client.no_proxy();
+    }
+    client
         .user_agent("sitewatch")
         .dns_resolver(Resolver::default())
         // The referrer would give a secret path to the target of a redirect.

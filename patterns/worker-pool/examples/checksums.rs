@@ -49,8 +49,11 @@ fn main() -> ExitCode {
 
 fn run() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<_> = env::args_os().skip(1).collect();
+    // `cargo run` says where the recipe is now. It may have moved since it was compiled.
+    let recipe = env::var_os("CARGO_MANIFEST_DIR").unwrap_or(env!("CARGO_MANIFEST_DIR").into());
+    let sources = Path::new(&recipe).join("src");
     let (folder, use_rayon) = match &arguments[..] {
-        [] => (Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/src")), false),
+        [] => (sources.as_path(), false),
         [flag] if flag == "--help" || flag == "-h" => {
             return Ok(writeln!(io::stdout(), "{USAGE}")?);
         }

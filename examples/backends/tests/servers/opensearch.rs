@@ -62,7 +62,8 @@ async fn only_items_that_failed_temporarily_are_sent_again() {
         assert_eq!(writes(&url, "cookbook-mail").await, 0);
         put("cookbook-mail/_settings", block(false)).await;
     };
-    let (stored, ()) = tokio::join!(example::ship_logs(&url), operator);
+    let client = reqwest::Client::new();
+    let (stored, ()) = tokio::join!(example::ship_logs(&client, &url), operator);
 
     assert_eq!(stored.unwrap() as u64, MAIL_LINES + VALID_SHOP_LINES);
     assert_eq!(count(&url, "cookbook-mail").await, MAIL_LINES);
