@@ -23,6 +23,9 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// Without a maximum, one `Retry-After` header could stop the requests to a host for years.
 const MAX_PAUSE: Duration = Duration::from_hours(1);
 
+/// Every URL that is followed stays in memory. Most servers refuse a longer one anyway.
+const MAX_URL_BYTES: usize = 8 << 10;
+
 pub(crate) struct Limits {
     /// The requests in progress to all hosts together.
     pub(crate) total: usize,
@@ -40,6 +43,8 @@ pub(crate) enum Failure {
     Stopped,
     #[error("{0}")]
     Status(StatusCode),
+    #[error("the page has a link that is longer than {} KiB", MAX_URL_BYTES >> 10)]
+    LinkTooLong,
     #[error(transparent)]
     Request(#[from] reqwest::Error),
     #[error(transparent)]
@@ -99,7 +104,12 @@ impl Crawler {
             hosts.insert(start.authority().to_owned(), Host::new(limits.per_host, limits.rate));
         }
 
-        let client = Client::builder()
+        let mut client = Client::builder();
+        // A proxy cannot reach the sample site, which runs on this machine.
+        if starts.iter().all(|start| start.host_str() == Some("127.0.0.1")) {
+            client = client.no_proxy();
+        }
+        let client = client
             .user_agent("concurrency-cookbook-crawler")
             .timeout(TIMEOUT)
             // A redirect that the client followed by itself would bypass the limits.
@@ -157,7 +167,13 @@ impl Crawler {
         if status.is_client_error() || status.is_server_error() {
             return Err(Failure::Status(status));
         }
-        Ok(Page::read(response).await?)
+        let page = Page::read(response).await?;
+        let mut followed =
+            page.links.iter().filter(|link| self.hosts.contains_key(link.authority()));
+        if followed.any(|link| link.as_str().len() > MAX_URL_BYTES) {
+            return Err(Failure::LinkTooLong);
+        }
+        Ok(page)
     }
 
     /// Waits until the host may get a request, and returns one of its slots and a shared one.

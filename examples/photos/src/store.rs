@@ -113,7 +113,8 @@ impl Store {
 
     pub(crate) async fn read_record(&self, id: &str) -> Result<Option<Record>> {
         let Some(json) = self.records.read(id).await? else { return Ok(None) };
-        Ok(Some(serde_json::from_slice(&json)?))
+        let record = serde_json::from_slice(&json);
+        record.map(Some).with_context(|| format!("the store's file records/{id} is damaged"))
     }
 
     /// Returns the records of the `count` newest pictures. It lists the folder, so it is slow.

@@ -75,7 +75,8 @@ impl<T> PubSub<T> {
 
     /// Sends a message to the subscribers of `topic` without waiting for any of them.
     ///
-    /// Each `/` in the topic costs one lookup, so limit the length of topics that clients choose.
+    /// The time grows with the square of the number of `/` in the topic, and other calls wait
+    /// meanwhile. So you must limit the length of topics that clients choose.
     pub fn publish(&self, topic: &str, body: T) {
         let routes = self.routes.lock();
         let matching = matching_patterns(topic).filter_map(|pattern| routes.get(&pattern));
