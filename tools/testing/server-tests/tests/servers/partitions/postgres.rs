@@ -128,9 +128,7 @@ async fn etl_retries_and_then_copies_every_order() {
     let orders = "SELECT CAST(generate_series(1, 5000) AS BIGINT) AS number, 12.50 AS price";
     server.sql(&format!("CREATE TABLE orders AS {orders}")).await;
     // `etl` sets only `tcp_user_timeout`, and relies on the keepalives that `postgresql.md` advises.
-    let page = include_str!("../../../../../../docs/postgresql.md");
-    let advice = page.split("```").find(|block| block.starts_with("sql\nALTER ROLE")).unwrap();
-    server.sql(advice.strip_prefix("sql").unwrap()).await;
+    server.sql(role_settings()).await;
 
     let line = format!("etl {far_url} {}", server.url());
     let mut etl = None;
@@ -204,6 +202,18 @@ async fn a_server_without_tcp_user_timeout_logs_that_once_per_client() {
     // The coordinator's first two connections are opened at the same time.
     let complaints = server.log().matches("TCP_USER_TIMEOUT").count();
     assert!((2..=3).contains(&complaints), "{}", server.log());
+}
+
+/// That setting would disconnect a `pg_dump` whose reader stalls.
+#[test]
+fn the_settings_for_a_role_leave_out_the_user_timeout() {
+    assert!(!role_settings().contains("tcp_user_timeout"));
+}
+
+fn role_settings() -> &'static str {
+    let page = include_str!("../../../../../../docs/postgresql.md");
+    let advice = page.split("```").find(|block| block.starts_with("sql\nALTER ROLE")).unwrap();
+    advice.strip_prefix("sql").unwrap()
 }
 
 /// Returns a server, and the URL by which clients that will be cut off reach it.
