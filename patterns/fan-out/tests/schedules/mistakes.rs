@@ -38,7 +38,7 @@ fn one_thread_per_item_overloads_the_server() {
 /// The caller collects results until the last thread has finished, with no timeout.
 ///
 /// One server never responds, so the responses of the others are never reported. Give each item a
-/// timeout, or handle each result as it arrives.
+/// timeout.
 #[test]
 fn one_silent_server_blocks_all_results() {
     let schedule = fails(|| {

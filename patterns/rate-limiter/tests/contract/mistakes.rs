@@ -4,7 +4,6 @@
 //! clock jumps ahead whenever all tasks are waiting, so the times are exact.
 
 use std::cell::Cell;
-use std::panic::catch_unwind;
 use std::time::Duration;
 
 use tokio::runtime::Handle;
@@ -78,8 +77,9 @@ async fn one_sleep_per_token_cannot_beat_the_timer_resolution() {
 
 /// A rate of 0 causes a division by zero. Validate the arguments and say what is wrong.
 #[tokio::test]
+#[should_panic(expected = "divide by zero")]
 async fn a_ticker_with_a_rate_of_zero_divides_by_zero() {
-    assert!(catch_unwind(|| ticker(0)).is_err());
+    ticker(0);
 }
 
 /// Above one token per nanosecond the interval rounds down to zero, which the timer rejects.

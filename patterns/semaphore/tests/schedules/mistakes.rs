@@ -113,6 +113,10 @@ fn a_newcomer_overtakes_a_waiter() {
             thread::yield_now();
         }
 
+        // An earlier caller is about to return two permits, so there will be enough for both.
+        let shared = Arc::clone(&semaphore);
+        let _holder = thread::spawn(move || release(&shared, 2));
+
         acquire(&semaphore, 1);
         let waiting = semaphore.lock().unwrap().waiters.len();
         assert!(waiting == 0, "overtook {waiting} waiter");
