@@ -80,8 +80,8 @@ fn the_coordinator_and_a_bank_exit_once_their_disk_is_full() {
         wait_until(|| transfer() == Ok(Ok(())));
 
         let node = &mut nodes[victim].0;
-        let limit = ["--fsize=0", "--pid", &node.id().to_string()];
-        assert!(Command::new("prlimit").args(limit).status().unwrap().success());
+        let pid = node.id().cast_signed();
+        rlimit::prlimit(pid, rlimit::Resource::FSIZE, Some((0, 0)), None).unwrap();
         assert_ne!(transfer(), Ok(Ok(())));
         wait_until(|| node.try_wait().unwrap().is_some());
         assert_eq!(node.wait().unwrap().code(), Some(1));
