@@ -64,7 +64,7 @@ pub(super) enum Request {
     /// Asks it to lease a job as soon as one is ready.
     Claim(oneshot::Sender<Result<Claim>>),
     /// Asks it to reply as soon as every call has a result.
-    Flush(oneshot::Sender<()>),
+    Flush(oneshot::Sender<Result<()>>),
 }
 
 /// Sends requests to the writer.
@@ -97,8 +97,7 @@ impl WriterHandle {
     pub(super) async fn flush(&self) {
         let (reply, receiver) = oneshot::channel();
         // If the writer is gone, there is nothing to wait for.
-        let _ = self.requests.send(Request::Flush(reply));
-        let _ = receiver.await;
+        let _ = self.request(Request::Flush(reply), receiver).await;
     }
 
     fn request<T>(
@@ -106,9 +105,17 @@ impl WriterHandle {
         request: Request,
         receiver: oneshot::Receiver<Result<T>>,
     ) -> impl Future<Output = Result<T>> + use<T> {
-        // If the writer is gone, this drops the request's sender, which the receiver reports.
+        // If the writer is gone, the wait below reports that.
         let _ = self.requests.send(request);
-        async { receiver.await.unwrap_or_else(|_| Err(Error::WorkerCrashed.into())) }
+        let requests = self.requests.clone();
+        async move {
+            tokio::select! {
+                biased;
+                reply = receiver => reply.map_err(|_| Error::WorkerCrashed)?,
+                // A request that is sent just as the writer ends can stay in the closed channel.
+                () = requests.closed() => Err(Error::WorkerCrashed.into()),
+            }
+        }
     }
 }
 

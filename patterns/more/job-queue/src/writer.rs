@@ -97,11 +97,11 @@ impl Writer {
     /// Handles requests until all handles are gone and every call has a result.
     async fn run(mut self, mut inbox: mpsc::UnboundedReceiver<Request>) {
         let mut idle_time = Duration::ZERO;
-        let mut flushes = Vec::<oneshot::Sender<()>>::new();
+        let mut flushes = Vec::<oneshot::Sender<Result<()>>>::new();
         loop {
             if self.backlog.is_empty() && inbox.is_empty() {
                 for flush in flushes.drain(..) {
-                    let _ = flush.send(());
+                    let _ = flush.send(Ok(()));
                 }
             }
 

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use job_queue::database::Priority::{High, Low, Normal};
 use job_queue::database::{DeadLetter, JobQueue, Options, Policy, Stats};
 use test_support::sql::{execute, for_each_backend};
@@ -75,6 +76,27 @@ async fn flush_waits_until_a_job_has_been_given_back() {
         assert_eq!(query_number(&url, leased).await, 0);
     })
     .await;
+}
+
+/// The race is between two steps of tokio's `send`, so only many calls and rounds can hit it.
+#[test]
+fn no_caller_hangs_if_the_runtime_shuts_down_during_its_call() {
+    let folder = tempfile::tempdir().unwrap();
+    let url = format!("sqlite://{}/jobs?mode=rwc", folder.path().display());
+    for _ in 0..300 {
+        let runtime = Builder::new_current_thread().enable_all().build().unwrap();
+        let queue = runtime.block_on(open(&url, POLICY));
+        let shutdown = std::thread::spawn(move || drop(runtime));
+        let mut calls = Vec::new();
+        while !shutdown.is_finished() {
+            let mut call = Box::pin(async { tokio::join!(queue.next(), queue.flush()) });
+            if call.as_mut().now_or_never().is_none() {
+                calls.push(call);
+            }
+        }
+        shutdown.join().unwrap();
+        assert!(calls.into_iter().all(|call| call.now_or_never().is_some()), "a call hangs");
+    }
 }
 
 #[tokio::test]
