@@ -21,6 +21,7 @@ fn main() {
         let block = section.split("```").find(|block| block.starts_with("rust")).unwrap();
         let (_language, code) = block.split_once('\n').unwrap();
 
+        assert!(name != "pool" || code.contains("10.0.0.1:4000"), "`partitions` uses this address");
         let mut code = code.replace("10.0.0.1", "127.0.0.2");
         for item in ["async fn", "fn", "const"] {
             code = code.replace(&format!("\n{item} "), &format!("\npub {item} "));
