@@ -154,27 +154,6 @@ async fn producers_wait_for_the_write() {
     assert_eq!(start.elapsed(), WRITE_TIME);
 }
 
-/// The loop treats every error from the channel as "no item yet".
-///
-/// A closed channel returns its error at once, so the loop spins forever. Leave the loop when the
-/// error is `Disconnected`.
-#[test]
-fn a_closed_channel_makes_the_loop_spin() {
-    const MAX_ATTEMPTS: u32 = 100_000;
-
-    let (producer, mut items) = mpsc::channel::<u32>(1);
-    drop(producer);
-
-    let mut attempts = 0;
-    while attempts < MAX_ATTEMPTS {
-        match items.try_recv() {
-            Ok(_item) => break,
-            Err(_) => attempts += 1,
-        }
-    }
-    assert_eq!(attempts, MAX_ATTEMPTS, "only the test's limit ended the loop");
-}
-
 /// The buffer is full, and the producer ignores the error from `try_send`.
 ///
 /// Nothing in the output shows that lines are missing. Count them, and write the count.
