@@ -87,7 +87,7 @@ fn check(folder: &Path, is_new: bool, given: &str) -> Result<(), BoxError> {
     Err(format!("{refusal}\n  stored: {}\n  given:  {given}", stored.trim_end()).into())
 }
 
-/// Returns the names in a folder, without those that the system creates, such as `.DS_Store`.
+/// Returns the names in a folder, without those that Unix systems create, such as `.DS_Store`.
 fn list_files(folder: &Path) -> io::Result<Vec<String>> {
     let entries = match fs::read_dir(folder) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
