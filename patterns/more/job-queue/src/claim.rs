@@ -103,17 +103,17 @@ impl WriterHandle {
     fn request<T>(
         &self,
         request: Request,
-        receiver: oneshot::Receiver<Result<T>>,
+        mut receiver: oneshot::Receiver<Result<T>>,
     ) -> impl Future<Output = Result<T>> + use<T> {
         // If the writer is gone, the wait below reports that.
         let _ = self.requests.send(request);
         let requests = self.requests.clone();
         async move {
             tokio::select! {
-                biased;
-                reply = receiver => reply.map_err(|_| Error::WorkerCrashed)?,
+                reply = &mut receiver => reply.map_err(|_| Error::WorkerCrashed)?,
                 // A request that is sent just as the writer ends can stay in the closed channel.
-                () = requests.closed() => Err(Error::WorkerCrashed.into()),
+                // The writer may also have replied just before it ended, so look once more.
+                () = requests.closed() => receiver.try_recv().map_err(|_| Error::WorkerCrashed)?,
             }
         }
     }

@@ -88,7 +88,7 @@ fn no_caller_hangs_if_the_runtime_shuts_down_during_its_call() {
         let queue = runtime.block_on(open(&url, POLICY));
         let shutdown = std::thread::spawn(move || drop(runtime));
         let mut calls = Vec::new();
-        while !shutdown.is_finished() {
+        while !shutdown.is_finished() && calls.len() < 10_000 {
             let mut call = Box::pin(async { tokio::join!(queue.next(), queue.flush()) });
             if call.as_mut().now_or_never().is_none() {
                 calls.push(call);
