@@ -4,11 +4,10 @@ use std::path::Path;
 use std::{env, fs};
 
 /// The name of each module, with its page and the heading above its code.
-const BLOCKS: [[&str; 3]; 4] = [
+const BLOCKS: [[&str; 3]; 3] = [
     ["pool", "patterns/more/pool/README.md", "## In a service"],
     ["request_reply", "patterns/more/request-reply/README.md", "## In a service"],
     ["rw_lock", "docs/backends.md", "## An RW lock on PostgreSQL"],
-    ["semaphore", "docs/backends.md", "## A semaphore on PostgreSQL"],
 ];
 
 fn main() {
