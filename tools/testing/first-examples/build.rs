@@ -10,7 +10,7 @@ fn main() {
         Example::of("patterns/more/actor").insert_after("fn save(_total: u64) {", HANG),
         Example::of("patterns/more/single-flight").insert_after("-> String {", HANG),
         Example::of("election/lease")
-            .insert_after("fn import_orders() {", HANG)
+            .insert_after("fn import_orders() -> std::io::Result<()> {", HANG)
             .replace("async fn import_orders_forever", "pub async fn import_orders_forever"),
         Example::of("patterns/more/keyed-queue")
             .insert_after("event: &str) {", HANG)
@@ -30,10 +30,10 @@ fn main() {
             "futures_util::future::join_all((0..1000).map(|_| say_hello(&pool))).await.remove(0)",
         ),
         Example::of("patterns/more/scheduler")
-            .insert_after("fn clean_up() {", HANG)
+            .insert_after("fn clean_up() -> std::io::Result<()> {", HANG)
             .replace("signal()", "tokio::time::sleep(Duration::from_secs(90))"),
         Example::under("patterns/more/scheduler", "## In a service", "scheduler_with_sigterm")
-            .insert_after("fn clean_up() {", "crate::receive_sigterm().await;"),
+            .insert_after("fn clean_up() -> std::io::Result<()> {", "crate::receive_sigterm().await;"),
         Example::under("patterns/semaphore", "## Run it", "semaphore")
             .replace("1..=4", "std::iter::repeat_n(1, crate::BURST)")
             .replace("println!", "format!"),
