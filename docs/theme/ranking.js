@@ -248,7 +248,7 @@ class SearchIndex {
     static WEIGHTS = { name: 1, completeName: 1.3, text: 0.9, passage: 0.5, page: 0.45, pair: 0.35 };
 
     // These mention many subjects that other sections explain, so they come later.
-    static MINOR_PAGES = /^(examples\/|[A-Z]+\.html|docs\/(exercises|found|projects|scheduler|run-a|[A-Z]))/;
+    static MINOR_PAGES = /^(examples\/|[A-Z]+\.html|docs\/(exercises|found|projects|game|run-a|[A-Z]))/;
     static MINOR_HEADINGS = /^(Run it|Exercises?|What to read next|Benchmarks|Variants)$/;
 
     #vocabulary;

@@ -29,8 +29,7 @@ const LEARN: &[&str] = &[
 ];
 const CHANNEL_OR_LOCK: &[&str] =
     &["docs/channel-or-lock.md", "docs/channels.md", "benches/README.md"];
-const BUILD: &[&str] =
-    &["docs/exercises.md", "docs/projects.md", "docs/scheduler.md", "docs/lab.md"];
+const BUILD: &[&str] = &["docs/exercises.md", "docs/projects.md", "docs/game.md", "docs/lab.md"];
 const CHECKERS: &[&str] =
     &["tools/interleave/README.md", "tools/cancel-anywhere/README.md", "tools/simnet/README.md"];
 const GUIDES: &[&str] = &["docs/async.md", "docs/backends.md"];

@@ -11,7 +11,13 @@ fn main() {
         Example::of("patterns/more/single-flight").insert_after("-> String {", HANG),
         Example::of("election/lease")
             .insert_after("fn import_orders() -> std::io::Result<()> {", HANG)
-            .replace("async fn import_orders_forever", "pub async fn import_orders_forever"),
+            .replace("use shutdown::signal", "use std::future::pending as signal")
+            .replace("async fn import_orders_until", "pub async fn import_orders_until"),
+        Example::under("election/lease", "## In a service", "lease_with_signal")
+            .insert_after("-> std::io::Result<()> {", "crate::receive_signal().await;")
+            .replace("use shutdown::signal", "use crate::signal")
+            .replace("fn main()", "fn main(url: &str)")
+            .replace(r#""postgres://me@server/shop""#, "url"),
         Example::of("patterns/more/keyed-queue")
             .insert_after("event: &str) {", HANG)
             .repeat(r#"queue.push("alice", "deposit 100").await.unwrap();"#),

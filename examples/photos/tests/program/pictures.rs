@@ -1,6 +1,10 @@
 //! What comes out of a conversion, and which input is rejected.
 
-use jpeg_encoder::{ColorType, Encoder};
+use std::fs;
+use std::io::Cursor;
+
+use jpeg_encoder::{ColorType, Encoder, SamplingFactor};
+use zune_jpeg::JpegDecoder;
 
 use crate::harness::{Sandbox, gray, noise, transparent_png};
 
@@ -44,6 +48,30 @@ fn a_very_wide_or_tall_jpeg_is_converted() {
         sandbox.add("in/a.jpg", jpeg);
         let run = sandbox.run("in out");
         assert!(run.stdout.starts_with("converted: 1\n"), "{run:?}");
+    }
+}
+
+#[test]
+fn a_jpeg_with_a_separate_scan_for_each_color_keeps_its_colors() {
+    const ORANGE: [u8; 3] = [230, 120, 30];
+
+    let mut jpeg = Vec::new();
+    let mut encoder = Encoder::new(&mut jpeg, 95);
+    encoder.set_sampling_factor(SamplingFactor::R_4_2_0);
+    encoder.set_optimized_huffman_tables(true); // This makes the encoder write separate scans.
+    encoder.encode(&ORANGE.repeat(64 * 64), 64, 64, ColorType::Rgb).unwrap();
+    let scans = jpeg.windows(2).filter(|marker| marker == &[0xff, 0xda]).count();
+    assert_eq!(scans, 3);
+
+    let sandbox = Sandbox::new();
+    sandbox.add("in/a.jpg", jpeg);
+    assert_eq!(sandbox.run("in out").status, Some(0));
+
+    let converted = fs::read(sandbox.path("out/a.jpg.64.jpg")).unwrap();
+    let pixels = JpegDecoder::new(Cursor::new(converted)).decode().unwrap();
+    for pixel in pixels.chunks(3) {
+        let is_orange = pixel.iter().zip(ORANGE).all(|(got, wanted)| got.abs_diff(wanted) < 10);
+        assert!(is_orange, "a pixel is {pixel:?}");
     }
 }
 

@@ -9,7 +9,7 @@ use anyhow::ensure;
 
 use crate::reader::Reader;
 
-const PAGE: &str = "docs/scheduler.html";
+const PAGE: &str = "docs/game.html";
 
 /// How to solve a level, and what the page must show afterwards.
 struct Level {

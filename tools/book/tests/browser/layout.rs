@@ -101,7 +101,7 @@ pub(crate) async fn check_main_pages(reader: &Reader<'_>) -> anyhow::Result<()> 
         "patterns/semaphore/HOWTO.html",
         "docs/choose.html",
         "docs/channel-or-lock.html",
-        "docs/scheduler.html",
+        "docs/game.html",
         "docs/lab.html",
         "examples/photos/README.html",
     ];

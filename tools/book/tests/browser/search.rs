@@ -37,7 +37,7 @@ async fn arrow_keys_turn_the_page(reader: &Reader<'_>) -> anyhow::Result<()> {
 }
 
 async fn arrow_keys_do_not_leave_the_game_or_the_lab(reader: &Reader<'_>) -> anyhow::Result<()> {
-    for page in ["docs/scheduler.html", "docs/lab.html"] {
+    for page in ["docs/game.html", "docs/lab.html"] {
         reader.open(page).await?;
         reader.find("body").await?.send_keys(&Key::Right).await?;
         ensure!(reader.client.current_url().await?.path().ends_with(page), "a key left {page}");

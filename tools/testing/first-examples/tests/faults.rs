@@ -9,13 +9,19 @@ use std::process::Command;
 use std::time::Duration;
 
 use axum::{Router, http::StatusCode};
+use lease::Lease;
 use load_balancer::LoadBalancer;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Builder;
+use tokio::sync::SetOnce;
+use tokio::task::yield_now;
 use tokio::time::timeout;
 
 const BURST: usize = 12_000;
 const HOUR: Duration = Duration::from_hours(1);
+
+/// Stands for SIGTERM. Only one test can send a real one, because the process remembers it.
+static SIGNAL: SetOnce<()> = SetOnce::const_new();
 
 thread_local! {
     static PRINTED: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
@@ -46,6 +52,16 @@ async fn hang_once() {
 async fn receive_sigterm() {
     assert!(Command::new("sh").args(["-c", "kill -s TERM $PPID"]).status().unwrap().success());
     tokio::time::sleep(Duration::from_millis(200)).await;
+}
+
+async fn signal() {
+    SIGNAL.wait().await;
+}
+
+/// Completes `signal`, and then gives the program a chance to cancel the caller.
+async fn receive_signal() {
+    SIGNAL.set(()).unwrap();
+    yield_now().await;
 }
 
 async fn never_connect(_address: &str) -> io::Result<TcpStream> {
@@ -88,8 +104,21 @@ async fn single_flight_releases_all_callers_of_a_query_that_hangs() {
 
 #[tokio::test(start_paused = true)]
 async fn the_holder_of_the_lease_continues_after_an_import_that_hangs() {
-    timeout(HOUR, pages::lease::import_orders_forever()).await.unwrap_err();
+    timeout(HOUR, pages::lease::import_orders_until_signal()).await.unwrap_err();
     assert!(times_printed("importing orders") > 50);
+}
+
+#[tokio::test]
+async fn the_holder_finishes_its_import_after_a_signal_and_releases_the_lease() {
+    let folder = tempfile::tempdir().unwrap();
+    let url = format!("sqlite:{}", folder.path().join("app.db").display());
+
+    let service = pages::lease_with_signal::main(&url);
+    timeout(Duration::from_secs(30), service).await.unwrap().unwrap();
+
+    assert_eq!(PRINTED.take(), ["importing orders"]);
+    let lease = Lease::open(&url, "import", HOUR).await.unwrap();
+    assert_eq!(lease.holder().await.unwrap(), None);
 }
 
 #[tokio::test(start_paused = true)]
