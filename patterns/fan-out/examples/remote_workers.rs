@@ -5,6 +5,7 @@
 //!
 //! That starts ten workers on loopback, of which one is down and one hangs. For real workers, add
 //! `-- serve 0.0.0.0:7000` on each machine, and call them with `-- count 1000000 HOST:7000 ...`.
+//! They have 30 seconds to answer.
 //!
 //! The workers have no authentication, so keep them on a private network. A part that fails is not
 //! tried again. If you need that, use the job queue in `patterns/more/job-queue`.
@@ -24,12 +25,12 @@ use std::ops::Range;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use axum::{Router, extract::Path, http::StatusCode, routing::post};
 use fan_out::fan_out;
 use reqwest::Client;
 use tokio::net::TcpListener;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, oneshot};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout_at};
 
@@ -38,6 +39,8 @@ usage: remote_workers                           runs a demonstration
        remote_workers serve HOST:PORT           starts a worker
        remote_workers count LIMIT HOST:PORT...  lets these workers count the primes below LIMIT";
 const TIMEOUT: Duration = Duration::from_secs(30);
+/// A worker refuses more parts than this at a time. In the demo, all workers share this limit.
+const MAX_RUNNING: usize = 10;
 
 /// The numbers that one worker has to check.
 struct Part<'a> {
@@ -90,7 +93,7 @@ async fn count_primes(limit: u32, workers: &[String], timeout: Duration) -> Resu
     let parts = split(limit, workers);
     println!("asking {} workers, and waiting for up to {timeout:?}", workers.len());
 
-    // Each call gets the deadline. Around the whole fan-out, it would discard the answers too.
+    // A timeout around the whole fan-out would also discard the answers that have arrived.
     let deadline = Instant::now() + timeout;
     let answers =
         fan_out(&parts, parts.len(), async |part| timeout_at(deadline, ask(&client, part)).await?)
@@ -102,7 +105,7 @@ async fn count_primes(limit: u32, workers: &[String], timeout: Duration) -> Resu
         match answer {
             Ok(primes) => {
                 println!("{worker} has found {primes} primes in {numbers:?}");
-                total += primes;
+                total += u64::from(primes);
             }
             Err(error) => {
                 println!("{worker} has failed, so {numbers:?} is missing: {}", error.root_cause());
@@ -126,11 +129,11 @@ fn split(limit: u32, workers: &[String]) -> Vec<Part<'_>> {
     parts
 }
 
-async fn ask(client: &Client, part: &Part<'_>) -> Result<usize> {
+async fn ask(client: &Client, part: &Part<'_>) -> Result<u32> {
     let url = format!("http://{}/primes/{}/{}", part.worker, part.numbers.start, part.numbers.end);
     let response = client.post(url).send().await?;
     let text = response.error_for_status()?.text().await?;
-    Ok(text.parse()?)
+    text.parse().map_err(|_| anyhow!("the answer is not a number of primes"))
 }
 
 async fn serve(listener: TcpListener) -> Result<()> {
@@ -140,14 +143,18 @@ async fn serve(listener: TcpListener) -> Result<()> {
 
 /// Counts the primes of one part, or refuses it if too many are running.
 async fn work(Path((start, end)): Path<(u32, u32)>) -> Result<String, StatusCode> {
-    static RUNNING: Semaphore = Semaphore::const_new(10);
+    static RUNNING: Semaphore = Semaphore::const_new(MAX_RUNNING);
 
     let permit = RUNNING.try_acquire().map_err(|_| StatusCode::SERVICE_UNAVAILABLE)?;
-    let counting = spawn_blocking(move || {
-        let _permit = permit; // The work goes on even if the caller has given up.
-        (start..end).filter(|&number| is_prime(number)).count()
+    // If the caller disconnects, axum drops this future with `answer`, and the counting stops.
+    let (reply, answer) = oneshot::channel();
+    spawn_blocking(move || {
+        let _permit = permit;
+        let numbers = (start..end).take_while(|_| !reply.is_closed());
+        let primes = numbers.filter(|&number| is_prime(number)).count();
+        let _ = reply.send(primes);
     });
-    let primes = counting.await.map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
+    let primes = answer.await.map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
     Ok(primes.to_string())
 }
 
