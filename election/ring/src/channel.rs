@@ -120,6 +120,7 @@ async fn run<S: Future<Output = ()>>(
     // This also runs if the task panics or is aborted, so a stopped node never appears to lead.
     defer! { leader.send_replace(None); }
     let start = Instant::now();
+    let mut events = Vec::new();
 
     loop {
         // Ticking on every iteration keeps a stream of claims from hiding a dead successor.
@@ -138,11 +139,18 @@ async fn run<S: Future<Output = ()>>(
             continue;
         }
 
-        let Ok(event) = timeout_at(start + state.deadline(), inbox.recv()).await else { continue };
-        match event {
-            Some(Event::Message(message)) => state.receive(start.elapsed(), message),
-            Some(Event::TokenRejected { seen }) => state.token_rejected(start.elapsed(), seen),
-            None => return,
+        // Take the queued events together, so that they share one tick.
+        let receiving = inbox.recv_many(&mut events, INBOX_CAPACITY);
+        let Ok(count) = timeout_at(start + state.deadline(), receiving).await else { continue };
+        if count == 0 {
+            return; // The node has been dropped.
+        }
+        let now = start.elapsed();
+        for event in events.drain(..) {
+            match event {
+                Event::Message(message) => state.receive(now, message),
+                Event::TokenRejected { seen } => state.token_rejected(now, seen),
+            }
         }
     }
 }

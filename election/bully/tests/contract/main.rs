@@ -16,6 +16,7 @@ mod wrong_on_purpose;
 #[path = "."]
 mod channel {
     use bully::channel as variant;
+    mod burst;
     mod guarantees;
 
     const INBOX_CAPACITY: Option<usize> = Some(64);

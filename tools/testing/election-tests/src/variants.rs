@@ -352,8 +352,12 @@ impl<E: Election> Model<E> {
                 return expected;
             }
 
-            let Some(event) = self.inbox.pop_front() else { return expected };
-            self.handle(&event);
+            if self.inbox.is_empty() {
+                return expected;
+            }
+            while let Some(event) = self.inbox.pop_front() {
+                self.handle(&event);
+            }
         }
     }
 }
