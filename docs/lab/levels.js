@@ -9,8 +9,9 @@ const DEMO_STEP_MS = 900;
 const descriptions = document.querySelector('.game-source');
 descriptions.remove();
 
-const recordings = await (await fetch('lab/levels.json')).json();
-const levels = [...descriptions.querySelectorAll('h2')].map(heading => {
+const recordings = await fetch('lab/levels.json').then(response => response.json()).catch(() => null);
+const headings = recordings ? descriptions.querySelectorAll('h2') : [];
+const levels = [...headings].map(heading => {
     const task = heading.nextElementSibling;
     const hint = task.nextElementSibling;
     const [, name] = task.querySelector('a[href*="levels/"]').href.match(/levels\/(\w+)\.rs/);
@@ -203,21 +204,29 @@ function openLevel() {
     if (game.getBoundingClientRect().top < 0) game.scrollIntoView();
 }
 
-find('.game-controls').addEventListener('click', ({ target }) => {
-    const button = target.closest('button:enabled');
-    if (!button) return;
-    stopDemo();
-    if (button.dataset.thread) return step(Number(button.dataset.thread));
-    controls[button.dataset.control]();
-    draw();
-});
-addEventListener('keydown', event => {
-    const selector = { 1: '[data-thread="0"]', 2: '[data-thread="1"]', Backspace: '[data-control=undo]' }[event.key];
-    if (selector && !event.ctrlKey && !event.metaKey && !event.altKey) find(selector).click();
-});
-// Capture the arrow keys, or mdBook would turn the page in the middle of a level.
-addEventListener('keydown', event => {
-    if (event.key === 'ArrowLeft' || event.key === 'ArrowRight') event.stopPropagation();
-}, true);
-addEventListener('hashchange', openLevel);
-openLevel();
+function startGame() {
+    find('.game-controls').addEventListener('click', ({ target }) => {
+        const button = target.closest('button:enabled');
+        if (!button) return;
+        stopDemo();
+        if (button.dataset.thread) return step(Number(button.dataset.thread));
+        controls[button.dataset.control]();
+        draw();
+    });
+    addEventListener('keydown', event => {
+        const selector = { 1: '[data-thread="0"]', 2: '[data-thread="1"]', Backspace: '[data-control=undo]' }[event.key];
+        if (selector && !event.ctrlKey && !event.metaKey && !event.altKey) find(selector).click();
+    });
+    // Capture the arrow keys, or mdBook would turn the page in the middle of a level.
+    addEventListener('keydown', event => {
+        if (event.key === 'ArrowLeft' || event.key === 'ArrowRight') event.stopPropagation();
+    }, true);
+    addEventListener('hashchange', openLevel);
+    openLevel();
+}
+
+if (recordings) {
+    startGame();
+} else {
+    game.innerHTML = '<p role="alert">The levels could not be loaded. Check your connection, and reload the page.</p>';
+}

@@ -108,6 +108,15 @@ async fn check_that_only_a_solution_counts(reader: &Reader<'_>) -> anyhow::Resul
     reader.press("[data-control=restart]").await
 }
 
+/// Checks that the game explains why it is missing, and that its keys then cause no error.
+pub(crate) async fn open_without_levels(reader: &Reader<'_>) -> anyhow::Result<()> {
+    // `Reader::open` would wait for the game to start.
+    reader.client.goto(&format!("{}/{PAGE}", reader.book)).await?;
+    reader.sees("#game", "The levels could not be loaded").await?;
+    reader.find("body").await?.send_keys("1").await?;
+    reader.screenshot("game-without-levels").await
+}
+
 /// Solves the level that is open. Its `number` starts at 1.
 async fn solve(reader: &Reader<'_>, level: &Level, number: usize) -> anyhow::Result<()> {
     let tab = format!("#game .cb-tabs .is-on:nth-child({number})");

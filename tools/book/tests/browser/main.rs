@@ -85,6 +85,16 @@ async fn the_game_the_lab_and_the_traces_play_to_the_end() {
 }
 
 #[tokio::test]
+async fn the_game_says_so_if_its_levels_cannot_be_loaded() {
+    if !has_browser("the published book") {
+        return;
+    }
+    let published = Published::start(&["--no-wasm"]).await;
+    published.remove("docs/lab/levels.json");
+    read(&published.url, game::open_without_levels).await;
+}
+
+#[tokio::test]
 async fn a_slider_changes_the_picture_without_a_server() {
     with_static_files(&["--no-wasm"], sliders::move_every_slider).await;
 }

@@ -1,5 +1,6 @@
 //! The book as it is published: static files behind a web server that knows nothing about it.
 
+use std::fs;
 use std::process::Command;
 
 use tempfile::TempDir;
@@ -13,7 +14,7 @@ pub(crate) struct Published {
     /// The book's URL, without a final slash.
     pub(crate) url: String,
     _nginx: Process,
-    _folder: TempDir,
+    folder: TempDir,
 }
 
 impl Published {
@@ -28,6 +29,10 @@ impl Published {
         let types = "text/html html; text/css css; text/javascript js; image/svg+xml svg;";
         let settings = format!("root {}; types {{ {types} }}", folder.path().display());
         let (nginx, port) = start_nginx(folder.path(), &settings).await;
-        Self { url: format!("http://127.0.0.1:{port}/cookbook"), _nginx: nginx, _folder: folder }
+        Self { url: format!("http://127.0.0.1:{port}/cookbook"), _nginx: nginx, folder }
+    }
+
+    pub(crate) fn remove(&self, file: &str) {
+        fs::remove_file(self.folder.path().join("cookbook").join(file)).unwrap();
     }
 }

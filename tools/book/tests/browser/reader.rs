@@ -34,8 +34,14 @@ impl Reader<'_> {
         self.width < PHONE_WIDTH_LIMIT
     }
 
+    /// Opens a page. The game and the lab load their data afterwards, so this waits for that too.
     pub(crate) async fn open(&self, path: &str) -> anyhow::Result<()> {
-        Ok(self.client.goto(&format!("{}/{path}", self.book)).await?)
+        self.client.goto(&format!("{}/{path}", self.book)).await?;
+        if let "docs/game.html" | "docs/lab.html" = path {
+            let first_tab = self.find(".cb-tabs .is-on").await;
+            first_tab.with_context(|| format!("{path} has not started"))?;
+        }
+        Ok(())
     }
 
     /// Runs a script, which gets `argument` as `arguments[0]`, and returns its result.
