@@ -188,6 +188,10 @@ fn building_overwrites_an_earlier_book() {
     assert!(output.status.success(), "{output:?}");
     assert!(folder.path().join("patterns/semaphore/README.html").is_file());
     assert!(folder.path().join("docs/lab/figure-8.json").is_file());
+    for hidden in [".ci", ".github"] {
+        let has_pages = folder.path().join(hidden).exists();
+        assert!(!has_pages, "a page links into {hidden}, which the upload to GitHub Pages drops");
+    }
 }
 
 #[test]
