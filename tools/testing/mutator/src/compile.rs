@@ -12,7 +12,7 @@ use std::process::Command;
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 
-use crate::{Mutant, Recipe, Verdict};
+use crate::{CACHE, Mutant, Recipe, Verdict};
 
 const SWITCH_MANIFEST: &str =
     "[package]\nname = \"mutant-switch\"\nedition = \"2024\"\n[lib]\npath = \"switch.rs\"\n";
@@ -92,10 +92,24 @@ fn mirror(recipe: &Recipe, folder: &Path) -> Result<()> {
             // A mutant is not wrong merely because it has fewer schedules.
             let text = fs::read_to_string(original)?;
             write(&copy, &text.replace("assert!(schedules >", "assert!(true || schedules >"))?;
-        } else if !copy.is_symlink() {
-            symlink(original, copy)?;
+        } else {
+            link(&original, &copy, &recipe.root.join(CACHE))?;
         }
     }
+    Ok(())
+}
+
+/// Creates a link, or checks the one that an earlier run has left in the folder `cache`.
+fn link(original: &Path, copy: &Path, cache: &Path) -> Result<()> {
+    let Ok(earlier) = fs::read_link(copy) else { return Ok(symlink(original, copy)?) };
+    // The paths of the test programs in `results.json` would be out of date too.
+    ensure!(
+        earlier == original,
+        "{} still links to {}, because the target folder has moved. Delete {} and try again.",
+        copy.display(),
+        earlier.display(),
+        cache.display()
+    );
     Ok(())
 }
 
@@ -137,4 +151,28 @@ fn write(path: &Path, text: &str) -> Result<()> {
         fs::write(path, text)?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+    use std::{env, fs, process};
+
+    use super::link;
+
+    #[test]
+    fn a_cache_that_has_moved_is_reported_with_the_folder_to_delete() {
+        let cache = env::temp_dir().join(format!("mutator-test-{}", process::id()));
+        fs::create_dir_all(&cache).unwrap();
+        let copy = cache.join("Cargo.toml");
+
+        link(Path::new("/old/Cargo.toml"), &copy, &cache).unwrap();
+        link(Path::new("/old/Cargo.toml"), &copy, &cache).unwrap();
+        let moved = link(Path::new("/new/Cargo.toml"), &copy, &cache);
+        fs::remove_dir_all(&cache).unwrap();
+
+        let message = moved.unwrap_err().to_string();
+        assert!(message.contains("/old/Cargo.toml"), "{message}");
+        assert!(message.contains(&format!("Delete {} ", cache.display())), "{message}");
+    }
 }

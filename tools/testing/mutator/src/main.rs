@@ -26,6 +26,9 @@ const USAGE: &str = "usage: mutator [--survivors] [--show TEXT] [--record] [RECI
   --show TEXT   prints the failure of each mutant that has TEXT in its file and name
   --record      records the runs that the book shows, in docs/why";
 
+/// The folder with the mirrors and their results, relative to the workspace.
+const CACHE: &str = "target/mutator";
+
 #[derive(Default)]
 struct Options {
     survivors: bool,
@@ -290,7 +293,7 @@ impl Recipe {
         let root = tool.ancestors().nth(3).context("the tool is in the workspace")?.to_owned();
         let first = files.first().context("list at least one file")?;
         let folder = first.iter().take_while(|part| *part != "src").collect();
-        Ok(Self { mirror: root.join("target/mutator").join(name), root, folder, files, harmless })
+        Ok(Self { mirror: root.join(CACHE).join(name), root, folder, files, harmless })
     }
 
     /// Returns the folder of the mutated package.
