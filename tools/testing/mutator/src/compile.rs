@@ -105,7 +105,7 @@ fn link(original: &Path, copy: &Path, cache: &Path) -> Result<()> {
     // The paths of the test programs in `results.json` would be out of date too.
     ensure!(
         earlier == original,
-        "{} still links to {}, because the target folder has moved. Delete {} and try again.",
+        "{} still links to {}, so the checkout or its target folder has moved. Delete {} and rerun.",
         copy.display(),
         earlier.display(),
         cache.display()
