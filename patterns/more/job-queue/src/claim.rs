@@ -125,7 +125,6 @@ pub(super) struct Claim {
     pub(super) lease: LeaseId,
     pub(super) attempt: u32,
     pub(super) last_error: Option<String>,
-    pub(super) ordering_key: Option<String>,
     /// The job's body, which has not been decoded yet.
     pub(super) json: String,
     /// The outcome that dropping the claim submits, or `None` if the caller ends the lease itself.
@@ -161,7 +160,6 @@ impl Claim {
             lease,
             attempt: row.try_get::<i64, _>("attempts")? as u32,
             last_error: row.try_get("last_error")?,
-            ordering_key: row.try_get("ordering_key")?,
             json: row.try_get("body")?,
             on_drop: Some(Outcome::Unused),
             failures: row.try_get::<i64, _>("failures")? as u32,
@@ -213,7 +211,6 @@ impl Claim {
         let timeout = if state == "done" { retention } else { policy.call_timeout() };
         let mut call = Call::new(sql::END_LEASES, &row, timeout);
         call.lease = Some(self.lease);
-        call.ordering_key.clone_from(&self.ordering_key);
 
         let reply = self.writer.submit(call);
         async {

@@ -11,7 +11,7 @@ use test_support::sql::{execute, for_each_backend, on_postgres};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::{POLICY, SECOND, finish_next, is_empty, lease_next, open, query_number};
+use super::{POLICY, SECOND, finish_next, lease_next, open, query_number};
 
 #[tokio::test]
 async fn a_rejected_push_fails_only_its_own_caller() {
@@ -60,12 +60,12 @@ async fn a_push_that_is_rejected_at_the_commit_fails_only_its_own_caller() {
     .await;
 }
 
-/// An open transaction holds the idempotency key of job 3, so pushing it blocks. Job 4 has the same
-/// ordering key and must wait behind it, while jobs 1 and 2 are not held up.
+/// An open transaction holds the idempotency key of job 3, so pushing it blocks. Jobs 1 and 2 are
+/// not held up.
 ///
 /// SQLite is not tested, because there an open transaction blocks all writers anyway.
 #[tokio::test]
-async fn a_key_that_another_transaction_holds_delays_only_its_own_ordering_key() {
+async fn a_key_that_another_transaction_holds_delays_only_its_own_push() {
     const HOLD_KEY: &str = "BEGIN; INSERT INTO test_jobs (idempotency_key, body) VALUES ('k', '0')";
 
     on_postgres("a_held_key", async |url| {
@@ -75,22 +75,18 @@ async fn a_key_that_another_transaction_holds_delays_only_its_own_ordering_key()
         let mut other = AnyConnection::connect(&url).await.unwrap();
         raw_sql(HOLD_KEY).execute(&mut other).await.unwrap();
 
-        let ordered = Options { ordering_key: Some("a".into()), ..High.into() };
-        let held = Options { idempotency_key: Some("k".into()), ..ordered.clone() };
+        let held = Options { idempotency_key: Some("k".into()), ..High.into() };
         let unaffected = async {
             queue.push(High, 2).await.unwrap();
             assert!(job.done().await.unwrap());
             assert_eq!(finish_next(&queue).await, 2);
-            assert!(is_empty(&queue).await, "a job has overtaken one with the same ordering key");
             raw_sql("ROLLBACK").execute(&mut other).await.unwrap();
         };
-        let all = async { tokio::join!(queue.push(held, 3), queue.push(ordered, 4), unaffected) };
-        let (third, fourth, ()) = timeout(30 * SECOND, all).await.expect("the queue has stalled");
+        let all = async { tokio::join!(queue.push(held, 3), unaffected) };
+        let (third, ()) = timeout(30 * SECOND, all).await.expect("the queue has stalled");
 
         third.unwrap();
-        fourth.unwrap();
         assert_eq!(finish_next(&queue).await, 3);
-        assert_eq!(finish_next(&queue).await, 4);
     })
     .await;
 }

@@ -1,8 +1,8 @@
 //! Two versions of a worker share a queue while processes and servers crash.
 //!
 //! The test pushes numbered jobs, and the workers report every moment at which they work on one.
-//! All processes share a clock, so the reports show whether a job was lost, had two workers at
-//! once, or overtook another job with the same ordering key.
+//! All processes share a clock, so the reports show whether a job was lost, or had two workers at
+//! once.
 //!
 //! `CHAOS_SECONDS=1800` runs each test for half an hour.
 
@@ -84,18 +84,12 @@ async fn push_jobs(queue: &JobQueue<Value>, numbers: Range<usize>) {
             priority: Normal,
             delay: Duration::from_millis(fastrand::u64(..300)),
             idempotency_key: Some(number.to_string()),
-            ordering_key: ordering_key(number),
         };
         let needs_new_version = number.is_multiple_of(4);
         let body = if needs_new_version { json!([number]) } else { json!(number) };
         let try_push = async || queue.push(options.clone(), body.clone()).await.is_ok();
         wait_until("it is pushed", try_push).await;
     }
-}
-
-/// Gives every third job one of seven ordering keys.
-fn ordering_key(number: usize) -> Option<String> {
-    number.is_multiple_of(3).then(|| (number % 7).to_string())
 }
 
 /// Injects random faults, and counts only the steps that really disturb something.
@@ -256,10 +250,8 @@ fn record(jobs: &mut [Job], lines: Vec<String>) {
     }
 }
 
-/// Checks that every job ran, with one worker at a time, and in the order of its ordering key.
+/// Checks that every job ran, with one worker at a time.
 fn assert_guarantees_held(jobs: &[Job]) {
-    // For each ordering key, when the work on its most recent job ended.
-    let mut finished_at = BTreeMap::new();
     for (number, job) in jobs.iter().enumerate() {
         assert_eq!(job.ids.len(), 1, "job {number} was lost or duplicated: {job:?}");
 
@@ -270,12 +262,6 @@ fn assert_guarantees_held(jobs: &[Job]) {
         if let Some(attempt) = &job.successful_attempt {
             let last_attempt = job.times.keys().last();
             assert_eq!(last_attempt, Some(attempt), "job {number} ran after it was done");
-        }
-        if let Some(key) = ordering_key(number) {
-            let start = times[0];
-            let end = times[times.len() - 1];
-            let previous_end = finished_at.insert(key, end);
-            assert!(previous_end < Some(start), "job {number} ran out of order");
         }
     }
 }

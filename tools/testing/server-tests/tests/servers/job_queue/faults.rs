@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use job_queue::database::Priority::{High, Normal};
 use job_queue::database::{Options, Policy};
-use sqlx::{AnyConnection, Connection as _, query_scalar, raw_sql};
+use sqlx::{AnyConnection, Connection as _, raw_sql};
 use test_support::sql::{for_each_backend, on_postgres, pause_between_writes};
 use test_support::{
     ClockShift, Postgres, Process, Proxy, postgres_url, report, sleep, unix_time, wait_until,
@@ -21,9 +21,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
-use super::{
-    POLICY, SECOND, crash_with_job, finish_next, is_empty, lease_next, open, with_ordering_key,
-};
+use super::{POLICY, SECOND, crash_with_job, finish_next, is_empty, lease_next, open};
 
 /// The main function of a worker process, which environment variables configure.
 ///
@@ -178,43 +176,6 @@ async fn a_crashed_workers_job_comes_back_although_no_process_lives_as_long_as_t
     for_each_backend("no_process_lives_as_long", async |url| {
         crash_with_job(&url, 7).await;
         wait_until("the job comes back", async || !is_empty(&open(&url, POLICY).await).await).await;
-    })
-    .await;
-}
-
-/// One process wants to activate the next job of an ordering key. While it waits for the row lock,
-/// another process finishes that very job.
-#[tokio::test]
-async fn advancing_an_ordering_key_does_not_revive_a_finished_job() {
-    /// `due_at` is far in the future, so that the finished job is not cleaned up.
-    const FINISH_SECOND_JOB: &str =
-        "BEGIN; UPDATE test_jobs SET state = 'done', due_at = 1::BIGINT << 50 WHERE body = '2'";
-    const COUNT_BLOCKED: &str =
-        "SELECT count(*) FROM pg_stat_activity WHERE pg_backend_pid() = ANY(pg_blocking_pids(pid))";
-
-    on_postgres("advancing_an_ordering_key", async |url| {
-        let queue = open(&url, POLICY).await;
-        for body in 1..=3 {
-            queue.push(with_ordering_key("a"), body).await.unwrap();
-        }
-        let first = lease_next(&queue).await;
-
-        let mut other = AnyConnection::connect(&url).await.unwrap();
-        raw_sql(FINISH_SECOND_JOB).execute(&mut other).await.unwrap();
-        assert!(first.done().await.unwrap());
-
-        // Commit only once the queue is waiting for the lock on the second job.
-        let start = Instant::now();
-        let mut blocked: i64 = 0;
-        while blocked == 0 {
-            assert!(start.elapsed() < 30 * SECOND, "the queue did not advance the key");
-            blocked = query_scalar(COUNT_BLOCKED).fetch_one(&mut other).await.unwrap();
-        }
-        raw_sql("COMMIT").execute(&mut other).await.unwrap();
-
-        // A newly opened queue searches at once for ordering keys that have no active job.
-        let queue = open(&url, POLICY).await;
-        assert_eq!(finish_next(&queue).await, 3);
     })
     .await;
 }

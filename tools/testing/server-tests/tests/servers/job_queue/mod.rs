@@ -14,7 +14,7 @@ mod storage;
 
 use std::time::Duration;
 
-use job_queue::database::{JobQueue, Lease, Options, Policy, Priority};
+use job_queue::database::{JobQueue, Lease, Policy, Priority};
 use sqlx::{AnyConnection, Connection as _, query_scalar};
 use tokio::runtime::Builder;
 use tokio::task::spawn_blocking;
@@ -31,10 +31,6 @@ const POLICY: Policy = Policy {
 /// Opens the queue `test`, whose jobs are stored in the table `test_jobs`.
 async fn open(url: &str, policy: Policy) -> JobQueue<u32> {
     JobQueue::open(url, "test", policy).await.unwrap()
-}
-
-fn with_ordering_key(key: &str) -> Options {
-    Options { ordering_key: Some(key.to_owned()), ..Priority::High.into() }
 }
 
 async fn lease_next(queue: &JobQueue<u32>) -> Lease<u32> {
