@@ -7,6 +7,7 @@
 mod batches;
 mod cancellation;
 mod chaos;
+mod dead_letters;
 mod faults;
 mod guarantees;
 mod servers;
