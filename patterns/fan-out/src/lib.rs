@@ -22,6 +22,9 @@
 //! only `fan_out`. In every variant, a long computation stalls the other items, which can then time
 //! out. "Download and then compute on other threads" in `patterns/fan-out/HOWTO.md` avoids that.
 //!
+//! The default variant also reads the iterator in the caller's task, so the iterator must not block,
+//! or all running items stall.
+//!
 //! The recipe's page, `patterns/fan-out/README.md`, explains how they work and lists their
 //! guarantees and the common mistakes.
 

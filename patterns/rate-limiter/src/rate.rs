@@ -46,6 +46,9 @@ impl Rate {
 
     /// Sets how many tokens an idle limiter saves up, and so how many calls may pass at once.
     ///
+    /// Timers fire late, by up to 16 ms on Windows, so to reach a rate of more than a few calls per
+    /// second, choose a burst of 20 ms of tokens, and of at least 2.
+    ///
     /// # Panics
     ///
     /// If `burst` is zero.
