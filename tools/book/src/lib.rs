@@ -18,6 +18,7 @@ mod search;
 mod serve;
 mod service;
 mod source;
+mod test_names;
 mod trace;
 mod why;
 
@@ -76,6 +77,7 @@ fn run(arguments: &[&str]) -> anyhow::Result<()> {
         ["redraw"] => {
             let root = root()?;
             report::redraw(&root)?;
+            test_names::check(&root)?;
             why::check_marks(&root)?;
         }
         ["report", names @ ..] if !names.is_empty() => report::run(&root()?, names)?,

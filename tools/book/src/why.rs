@@ -4,6 +4,7 @@
 //! mark is found again by the name of its function and the text of its lines. If those were edited,
 //! the mark is left out, so that a reader who experiments with a recipe can still open the book.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::ops::Range;
 use std::path::Path;
@@ -14,6 +15,7 @@ use serde::Deserialize;
 use crate::html::HIDE_SIDEBAR;
 use crate::repository::{self, path_to_root};
 use crate::source::{Page, title_of_test};
+use crate::test_names::NamedTest;
 use crate::trace::{self, File};
 
 pub(crate) const QUESTION: &str = "Why is this line here?";
@@ -77,17 +79,13 @@ pub(crate) fn marks(root: &Path, path: &str, code: &str) -> anyhow::Result<Vec<M
 /// Fails if a marked line can no longer be found, and names each of them.
 pub(crate) fn check_marks(root: &Path) -> anyhow::Result<()> {
     let mut lost = String::new();
-    let lists = repository::files(&root.join("docs/why"))?;
-    for list in lists.iter().filter(|file| repository::is_source(file, "toml")) {
-        let name = list.strip_prefix(root)?.display();
-        let text = fs::read_to_string(list)?;
-        let marks: Marks = toml::from_str(&text).with_context(|| format!("cannot read {name}"))?;
-        for mark in marks.mark {
+    for (list, marks) in all_marks(root)? {
+        for mark in marks {
             let code = fs::read_to_string(root.join(&mark.file)).unwrap_or_default();
             if mark.locate(&code).is_none() {
                 let line = mark.before.lines().next().unwrap_or_default();
                 let function = mark.function();
-                lost += &format!("  {}, in `{function}`: `{line}` (marked in {name})\n", mark.file);
+                lost += &format!("  {}, in `{function}`: `{line}` (marked in {list})\n", mark.file);
             }
         }
     }
@@ -97,6 +95,30 @@ pub(crate) fn check_marks(root: &Path) -> anyhow::Result<()> {
          tools/testing/mutator/README.md says how to record them again"
     );
     Ok(())
+}
+
+/// Returns the test of every mark.
+pub(crate) fn tests(root: &Path) -> anyhow::Result<Vec<NamedTest>> {
+    let mut tests = Vec::new();
+    for (list, marks) in all_marks(root)? {
+        for mark in marks {
+            tests.push(NamedTest { page: list.clone(), source: mark.file, path: mark.test });
+        }
+    }
+    Ok(tests)
+}
+
+/// Returns the marks of all recipes, by the path of the file that lists them.
+fn all_marks(root: &Path) -> anyhow::Result<BTreeMap<String, Vec<Mark>>> {
+    let mut all = BTreeMap::new();
+    let lists = repository::files(&root.join("docs/why"))?;
+    for list in lists.iter().filter(|file| repository::is_source(file, "toml")) {
+        let name = repository::with_slashes(list.strip_prefix(root)?);
+        let text = fs::read_to_string(list)?;
+        let marks: Marks = toml::from_str(&text).with_context(|| format!("cannot read {name}"))?;
+        all.insert(name, marks.mark);
+    }
+    Ok(all)
 }
 
 /// Returns the list of marks at the top of a source file's page.
