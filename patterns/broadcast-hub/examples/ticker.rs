@@ -10,7 +10,7 @@
 //! cargo add broadcast-hub --path ../concurrency-cookbook/patterns/broadcast-hub
 //! cargo add shutdown --path ../concurrency-cookbook/patterns/more/shutdown
 //! cargo add tokio -F full
-//! cargo add axum
+//! cargo add axum@0.8
 //! cargo add futures-util
 //! cargo add parking_lot
 //! cargo add reqwest

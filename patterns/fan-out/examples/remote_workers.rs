@@ -16,7 +16,7 @@
 //! cargo add fan-out --path ../concurrency-cookbook/patterns/fan-out
 //! cargo add tokio -F full
 //! cargo add anyhow
-//! cargo add axum
+//! cargo add axum@0.8
 //! cargo add reqwest
 //! ```
 

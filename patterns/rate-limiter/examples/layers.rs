@@ -11,7 +11,7 @@
 //! cargo add rate-limiter --path ../concurrency-cookbook/patterns/rate-limiter
 //! cargo add circuit-breaker --path ../concurrency-cookbook/patterns/more/circuit-breaker
 //! cargo add tokio -F full,test-util
-//! cargo add axum
+//! cargo add axum@0.8
 //! cargo add tower -F util
 //! ```
 

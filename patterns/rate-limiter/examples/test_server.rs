@@ -7,7 +7,7 @@
 //! In your own crate, it needs:
 //!
 //! ```sh
-//! cargo add axum
+//! cargo add axum@0.8
 //! cargo add futures-util
 //! cargo add tokio -F full
 //! ```

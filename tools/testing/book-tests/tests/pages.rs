@@ -82,7 +82,7 @@ fn every_recipe_page_adds_the_crates_that_its_examples_use() {
         assert!(introduction.contains(&first), "`{first}` must come before the first example");
 
         let commands = introduction.lines().filter(|line| line.starts_with("cargo add "));
-        let added: Vec<_> = commands.flat_map(str::split_whitespace).collect();
+        let added: Vec<_> = commands.flat_map(|line| line.split([' ', '@'])).collect();
         for root in path_roots(&rust_code(&page)) {
             let used = root.replace('_', "-");
             let is_crate = crates.iter().any(|name| *name == used || *name == root);
