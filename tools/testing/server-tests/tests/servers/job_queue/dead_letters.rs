@@ -3,8 +3,9 @@
 //! The tests write them straight into the table `test_jobs`, because failing each would be slow.
 
 use futures_util::FutureExt as _;
-use job_queue::database::JobQueue;
 use job_queue::database::Priority::High;
+use job_queue::database::{JobQueue, Policy};
+use sqlx::{AnyConnection, Connection as _, raw_sql};
 use test_support::sleep;
 use test_support::sql::{execute, for_each_backend, on_postgres};
 use tokio::time::{Instant, timeout};
@@ -73,6 +74,41 @@ async fn concurrent_calls_take_different_dead_letters() {
         assert_eq!(by_first.len(), 1_000);
         assert_eq!(by_second.len(), 1_000);
         assert_eq!(first.stats().await.unwrap().dead_letters, 0);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn listing_dead_letters_does_not_wait_for_a_row_lock() {
+    on_postgres("listing_locked_letters", async |url| {
+        let queue = open(&url, POLICY).await;
+        add_dead_letters(&url, 1, 0).await;
+        let mut other = AnyConnection::connect(&url).await.unwrap();
+        raw_sql("BEGIN; SELECT 1 FROM test_jobs FOR UPDATE").execute(&mut other).await.unwrap();
+
+        let listed = timeout(30 * SECOND, queue.dead_letters()).await.expect("it should not wait");
+        assert_eq!(listed.unwrap().len(), 1);
+    })
+    .await;
+}
+
+/// The planner believes that the table has one row, so it would join by comparing all pairs.
+#[tokio::test]
+async fn dead_letters_can_be_handled_with_the_statistics_of_a_drained_queue() {
+    on_postgres("statistics_of_a_drained_queue", async |url| {
+        // With this lease, a statement times out after two seconds.
+        let queue = open(&url, Policy { lease: 6 * SECOND, ..POLICY }).await;
+        execute(&url, "ALTER TABLE test_jobs SET (autovacuum_enabled = false)").await;
+        add_dead_letters(&url, 60_000, 0).await;
+        execute(&url, "DELETE FROM test_jobs WHERE id < 60000").await;
+        execute(&url, "VACUUM ANALYZE test_jobs").await;
+        // These fit into the free space, so the table does not look any larger.
+        add_dead_letters(&url, 50_000, 0).await;
+
+        assert_eq!(queue.dead_letters().await.unwrap().len(), 1_000);
+        assert_eq!(queue.take_dead_letters().await.unwrap().len(), 1_000);
+        assert!(queue.replay_dead_letters().now_or_never().is_none());
+        assert_eq!(queue.stats().await.unwrap().length, 1_000);
     })
     .await;
 }
