@@ -14,9 +14,7 @@ use job_queue::database::Priority::{High, Normal};
 use job_queue::database::{Options, Policy};
 use sqlx::{AnyConnection, Connection as _, raw_sql};
 use test_support::sql::{for_each_backend, on_postgres, pause_between_writes};
-use test_support::{
-    ClockShift, Postgres, Process, Proxy, postgres_url, report, sleep, unix_time, wait_until,
-};
+use test_support::{ClockShift, Postgres, Process, Proxy, postgres_url, report, sleep, unix_time};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
@@ -170,12 +168,19 @@ async fn a_worker_that_was_paused_beyond_its_lease_cannot_finish_the_job() {
     .await;
 }
 
-/// As under cron or in a crash loop, each queue is open for only a part of the one-second lease.
+/// As under cron or in a crash loop, the one-second lease expires while no process is running.
 #[tokio::test]
 async fn a_crashed_workers_job_comes_back_although_no_process_lives_as_long_as_the_lease() {
     for_each_backend("no_process_lives_as_long", async |url| {
         crash_with_job(&url, 7).await;
-        wait_until("the job comes back", async || !is_empty(&open(&url, POLICY).await).await).await;
+        sleep(2 * SECOND).await;
+
+        let queue = open(&url, POLICY).await;
+        tokio::select! {
+            biased;
+            job = lease_next(&queue) => assert_eq!(*job, 7),
+            () = queue.flush() => panic!("the queue became idle without finding the job"),
+        }
     })
     .await;
 }

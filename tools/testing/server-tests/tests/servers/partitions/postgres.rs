@@ -13,6 +13,7 @@ use sqlx::AssertSqlSafe;
 use test_support::{Partition, PgBouncer, Postgres, Process, postgres_url, wait_until};
 use tokio::sync::{Notify, watch};
 use tokio::task::spawn_blocking;
+use tokio::time::{Duration, timeout};
 use two_phase_commit::{Coordinator, log::DiskLog};
 
 use super::{RECOVERY, command, far, near, spawn};
@@ -65,8 +66,8 @@ async fn a_large_job_on_its_way_to_a_worker_that_is_cut_off_goes_to_another() {
         let push = format!("INSERT INTO mail_jobs (body) VALUES (to_json({LARGE}))");
         let provoke = async || _ = server.sql(&push).await;
         let partition = Partition::start_in_large_reply(address, provoke).await;
-        let what = format!("another worker has the job, with is_pooled = {is_pooled}");
-        partition.expect(15, &what, async || other.next().await.is_ok()).await;
+        let what = format!("another worker should get the job, with is_pooled = {is_pooled}");
+        let _job = timeout(15 * SECOND, other.next()).await.expect(&what).unwrap();
         partition.expect_no_connections(35).await;
     };
     tokio::join!(test(false), test(true));
@@ -85,17 +86,17 @@ async fn the_queue_the_log_and_the_lease_leave_no_connection_behind_and_recover(
 
     let mut partition = Partition::start(&[far(server.port())]).await;
     let append = async || log.append("order", 0, &["placed"]).await;
-    partition.expect(15, "`append` fails", async || append().await.is_err()).await;
+    timeout(15 * SECOND, append()).await.expect("`append` hangs").unwrap_err();
     partition.expect(20, "the lease is lost", async || guard.run(async {}).await.is_none()).await;
     partition.expect_no_connections(20).await;
     partition.heal().await;
 
-    let push = async || queue.push(Priority::Normal, "hello".to_owned()).await.is_ok();
-    tokio::join!(
-        partition.expect(RECOVERY, "`push` works", push),
-        partition.expect(RECOVERY, "`append` works", async || append().await.is_ok()),
-        partition.expect(RECOVERY, "`holder` works", async || lease.holder().await.is_ok()),
-    );
+    let first_calls = async {
+        queue.push(Priority::Normal, "hello".to_owned()).await.unwrap();
+        append().await.unwrap();
+        lease.holder().await.unwrap();
+    };
+    timeout(Duration::from_secs(RECOVERY), first_calls).await.expect("a call hangs");
 }
 
 #[tokio::test]
