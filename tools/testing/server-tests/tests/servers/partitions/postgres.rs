@@ -91,12 +91,15 @@ async fn the_queue_the_log_and_the_lease_leave_no_connection_behind_and_recover(
     partition.expect_no_connections(20).await;
     partition.heal().await;
 
-    let first_calls = async {
-        queue.push(Priority::Normal, "hello".to_owned()).await.unwrap();
-        append().await.unwrap();
-        lease.holder().await.unwrap();
-    };
-    timeout(Duration::from_secs(RECOVERY), first_calls).await.expect("a call hangs");
+    let recovery = Duration::from_secs(RECOVERY);
+    let (pushed, appended, holder) = tokio::join!(
+        timeout(recovery, queue.push(Priority::Normal, "hello".to_owned())),
+        timeout(recovery, append()),
+        timeout(recovery, lease.holder()),
+    );
+    pushed.expect("`push` hangs").unwrap();
+    appended.expect("`append` hangs").unwrap();
+    holder.expect("`holder` hangs").unwrap();
 }
 
 #[tokio::test]
