@@ -6,6 +6,7 @@ use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 use two_phase_commit::log::{Log, MemoryLog};
 use two_phase_commit::protocol::Record;
+// For the channel variant, import `channel::Coordinator` instead of `Coordinator`.
 use two_phase_commit::{BoxError, Coordinator, Embedded, Outcome, Resource};
 
 const FREE_ROOMS: u32 = 1; // Try 0 to 1.

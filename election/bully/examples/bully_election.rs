@@ -2,7 +2,7 @@
 //!
 //! `cargo run -p bully --example bully_election`
 
-use bully::{Config, Message, Node};
+use bully::{Config, Message, Node}; // Or `lock::Node` instead of `Node`.
 use std::{collections::BTreeMap, sync::LazyLock};
 use tokio::time::{Duration, Instant, sleep_until};
 

@@ -2,7 +2,7 @@
 //!
 //! `cargo run -p ring --example ring_election`
 
-use ring::{Body, Config, Message, Node};
+use ring::{Body, Config, Message, Node}; // Or `lock::Node` instead of `Node`.
 use std::{collections::BTreeMap, sync::LazyLock};
 use tokio::time::{Duration, Instant, sleep_until};
 
