@@ -93,6 +93,17 @@ pub(crate) async fn scroll_code(reader: &Reader<'_>) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// A stacked table names each row in bold, but a single row starts with a contender's figure.
+pub(crate) async fn check_bold_cells(reader: &Reader<'_>) -> anyhow::Result<()> {
+    reader.open("patterns/rw-lock/README.html").await?;
+    let script = "return getComputedStyle(document.querySelector(arguments[0])).fontWeight";
+    for (row, expected) in [("tr:only-child", "400"), ("tr + tr", "600")] {
+        let weight: String = reader.run(script, json!(format!(".is-stacked {row} td"))).await?;
+        ensure!(weight == expected, "the first cell of `{row}` has the weight {weight}");
+    }
+    Ok(())
+}
+
 /// Checks one page of each kind, which is fast enough for every commit.
 pub(crate) async fn check_main_pages(reader: &Reader<'_>) -> anyhow::Result<()> {
     let pages = [

@@ -53,7 +53,11 @@ async fn links_lead_to_their_pages_and_the_main_pages_fit_the_screen() {
         layout::navigate(reader).await?;
         layout::skip_to_the_text(reader).await?;
         layout::check_main_pages(reader).await?;
-        if reader.is_on_phone() { layout::scroll_code(reader).await } else { Ok(()) }
+        if reader.is_on_phone() {
+            layout::check_bold_cells(reader).await?;
+            layout::scroll_code(reader).await?;
+        }
+        Ok(())
     })
     .await;
 }
