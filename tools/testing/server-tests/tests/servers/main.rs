@@ -25,6 +25,7 @@ mod pub_sub {
     mod cancellation;
     mod chaos;
 }
+mod queries;
 mod rate_limiter {
     mod cancellation;
     mod chaos;
