@@ -317,29 +317,33 @@ fn the_thread_that_read_the_input_has_exited_when_the_results_end() {
     assert!(schedules > 1, "{schedules}");
 }
 
+/// The buffer is in a value or in an error. A worker that reports an error just as the stage is
+/// dropped must not undo the drop.
 #[test]
 fn dropping_the_stage_unblocks_an_input_that_waits_for_a_buffer_in_a_result() {
-    let schedules = holds(1, |scope| {
-        let alive = Arc::new(());
-        let held = Arc::clone(&alive);
-        let (release, available) = sync_channel(1);
-        release.send(()).unwrap();
-        let input = iter::repeat_with(move || {
-            let _ = &held; // This moves the clone into the closure.
-            available.recv().unwrap();
-            Ok::<_, ()>(Buffer(release.clone()))
-        });
-        let (start, started) = sync_channel(1);
-        let results = stage(scope, input, Limits { workers: 2, capacity: 1 }, move |buffer| {
-            start.send(()).unwrap();
-            Ok(buffer)
-        });
+    for does_work_fail in [false, true] {
+        let schedules = holds(1, move |scope| {
+            let alive = Arc::new(());
+            let held = Arc::clone(&alive);
+            let (release, available) = sync_channel(1);
+            release.send(()).unwrap();
+            let input = iter::repeat_with(move || {
+                let _ = &held; // This moves the clone into the closure.
+                available.recv().unwrap();
+                Ok(Buffer(release.clone()))
+            });
+            let (start, started) = sync_channel(1);
+            let results = stage(scope, input, Limits { workers: 2, capacity: 1 }, move |buffer| {
+                start.send(()).unwrap();
+                if does_work_fail { Err(buffer) } else { Ok(buffer) }
+            });
 
-        // The stage is dropped at any point after the work on the only buffer has started.
-        started.recv().unwrap();
-        drop(results);
-        until_others_wait();
-        assert_eq!(Arc::strong_count(&alive), 1);
-    });
-    assert!(schedules > 10, "{schedules}");
+            // The stage is dropped at any point after the work on the only buffer has started.
+            started.recv().unwrap();
+            drop(results);
+            until_others_wait();
+            assert_eq!(Arc::strong_count(&alive), 1);
+        });
+        assert!(schedules > 10, "{schedules}");
+    }
 }
