@@ -6,8 +6,8 @@
 use std::env;
 use std::time::Duration;
 
-use sqlx::{AnyConnection, Connection as _, query};
-use test_support::sql::{execute, for_each_backend, pause_between_writes};
+use sqlx::{AnyConnection, Connection as _, query, query_scalar};
+use test_support::sql::{Deployment, execute, for_each_backend, pause_between_writes};
 use test_support::{ClockShift, Postgres, Process, Proxy, postgres_url, report, sleep};
 use tokio::time::timeout;
 
@@ -35,6 +35,43 @@ async fn a_holder_that_is_cut_off_gives_up_before_another_takes_over() {
 
     let successor = timeout(30 * SECOND, candidate).await.unwrap().unwrap();
     assert!(successor.fencing_token() > guard.fencing_token());
+}
+
+/// Each leader reads which order is next, and imports it with a write that checks its token. The old
+/// leader was paused between those two steps, and finishes before the new one.
+#[tokio::test]
+async fn an_order_is_imported_twice_unless_the_new_leader_stores_its_token_before_it_reads() {
+    const CREATE: &str = "CREATE TABLE shop AS SELECT 0 AS last_order, 0 AS imports, 0 AS token";
+    const STORE_TOKEN: &str = "UPDATE shop SET token = $1 WHERE token <= $1";
+    const READ: &str = "SELECT last_order + 1 FROM shop";
+    const IMPORT: &str =
+        "UPDATE shop SET last_order = $2, imports = imports + 1, token = $1 WHERE token <= $1";
+
+    for (is_token_stored_first, expected_imports) in [(false, 2), (true, 1)] {
+        let database = Deployment::sqlite();
+        let lease = open(&database.url(), 60 * SECOND).await;
+        let mut shop = AnyConnection::connect("sqlite::memory:").await.unwrap();
+        query(CREATE).execute(&mut shop).await.unwrap();
+
+        let old_leader = acquire(&lease).await;
+        let old_token = old_leader.fencing_token();
+        let old_order: i64 = query_scalar(READ).fetch_one(&mut shop).await.unwrap();
+        old_leader.release().await.unwrap(); // This stands for a lease that expires in the pause.
+
+        let new_leader = acquire(&lease).await;
+        let new_token = new_leader.fencing_token();
+        if is_token_stored_first {
+            query(STORE_TOKEN).bind(new_token).execute(&mut shop).await.unwrap();
+        }
+        let new_order: i64 = query_scalar(READ).fetch_one(&mut shop).await.unwrap();
+
+        query(IMPORT).bind(old_token).bind(old_order).execute(&mut shop).await.unwrap();
+        query(IMPORT).bind(new_token).bind(new_order).execute(&mut shop).await.unwrap();
+
+        let imports_of_order_1 = query_scalar("SELECT imports FROM shop WHERE last_order = 1");
+        let imports: i64 = imports_of_order_1.fetch_one(&mut shop).await.unwrap();
+        assert_eq!(imports, expected_imports);
+    }
 }
 
 /// Creates the storage that `holder` writes to. It remembers the highest token that it has seen.
