@@ -126,6 +126,46 @@ fn the_code_in_the_basics_fits_a_phone_and_has_no_hidden_lines() {
     }
 }
 
+/// At the prompt of zsh, the default shell on macOS, `#` starts no comment. A pasted command would
+/// get the comment as its arguments.
+#[test]
+fn no_shell_block_has_a_comment() {
+    let mut commands = 0;
+    let mut comments = Vec::new();
+    for page in pages_and_sources(".") {
+        let mut is_in_shell_block = false;
+        for (index, line) in read(&page).lines().enumerate() {
+            // A block can be indented, quoted, or part of a doc comment.
+            let line = line.trim_start_matches([' ', '>', '/', '!']);
+            if let Some(language) = line.strip_prefix("```") {
+                is_in_shell_block = ["sh", "bash", "zsh", "shell"].contains(&language.trim());
+            } else if is_in_shell_block {
+                commands += 1;
+                if line.split([' ', '\t', ';']).any(|word| word.starts_with('#')) {
+                    comments.push(format!("{}:{}: {line}", page.display(), index + 1));
+                }
+            }
+        }
+    }
+    assert!(comments.is_empty(), "move these comments into the text:\n{}", comments.join("\n"));
+    assert!(commands > 500, "only {commands} commands were found");
+}
+
+/// Returns the Markdown and Rust files in a folder and its subfolders, except for cargo's output
+/// and a reader's own work.
+fn pages_and_sources(folder: &str) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for path in entries(&[folder]) {
+        let is_ignored = ["target", "my-exercises", "my-projects"].contains(&name_of(&path));
+        if !is_file(&path) && !is_ignored {
+            files.extend(pages_and_sources(path.to_str().unwrap()));
+        } else if path.extension().is_some_and(|end| end == "md" || end == "rs") {
+            files.push(path);
+        }
+    }
+    files
+}
+
 fn name_of(recipe: &Path) -> &str {
     recipe.file_name().unwrap().to_str().unwrap()
 }
