@@ -18,6 +18,12 @@ fn main() {
             .replace("use shutdown::signal", "use crate::signal")
             .replace("fn main()", "fn main(url: &str)")
             .replace(r#""postgres://me@server/shop""#, "url"),
+        Example::under("election/lease", "## In a service", "lease_with_error")
+            .replace(r#"eprintln!("the import has failed: {error}")"#, "return Err(error.into())")
+            .insert_after("-> std::io::Result<()> {", "crate::fail()?;")
+            .replace("use shutdown::signal", "use std::future::pending as signal")
+            .replace("fn main()", "fn main(url: &str)")
+            .replace(r#""postgres://me@server/shop""#, "url"),
         Example::of("patterns/more/keyed-queue")
             .insert_after("event: &str) {", HANG)
             .repeat(r#"queue.push("alice", "deposit 100").await.unwrap();"#),
@@ -49,6 +55,10 @@ fn main() {
         Example::of("patterns/more/supervisor")
             .replace("TcpStream::connect", "crate::never_connect")
             .replace("signal()", "std::future::pending::<()>()"),
+        Example::under("patterns/more/supervisor", "## Giving up", "giving_up")
+            .replace("async fn wait_for_shutdown", "pub async fn wait_for_shutdown"),
+        Example::under("patterns/more/deadline", "## Passing it to another service", "deadline")
+            .replace("async fn fetch", "pub async fn fetch"),
     ];
 
     let code = modules.map(Example::into_module).concat();

@@ -8,7 +8,8 @@ use std::io;
 use std::process::Command;
 use std::time::Duration;
 
-use axum::{Router, http::StatusCode};
+use axum::{Router, http::StatusCode, routing::get};
+use deadline::Deadline;
 use lease::Lease;
 use load_balancer::LoadBalancer;
 use tokio::net::{TcpListener, TcpStream};
@@ -68,6 +69,10 @@ async fn never_connect(_address: &str) -> io::Result<TcpStream> {
     pending().await
 }
 
+fn fail() -> io::Result<()> {
+    Err(io::Error::other("the disk is full"))
+}
+
 fn record(line: String) {
     PRINTED.with_borrow_mut(|lines| lines.push(line));
 }
@@ -121,6 +126,23 @@ async fn the_holder_finishes_its_import_after_a_signal_and_releases_the_lease() 
     assert_eq!(lease.holder().await.unwrap(), None);
 }
 
+#[test]
+fn the_holder_releases_the_lease_and_returns_the_error_of_its_work() {
+    let folder = tempfile::tempdir().unwrap();
+    let url = format!("sqlite:{}", folder.path().join("app.db").display());
+    let new_runtime = || Builder::new_current_thread().enable_all().build().unwrap();
+
+    // The runtime ends with `main`. Otherwise, merely dropping the guard would release the lease.
+    let service = pages::lease_with_error::main(&url);
+    let outcome = new_runtime().block_on(async { timeout(Duration::from_secs(30), service).await });
+    assert_eq!(outcome.unwrap().unwrap_err().to_string(), "the disk is full");
+
+    new_runtime().block_on(async {
+        let lease = Lease::open(&url, "import", HOUR).await.unwrap();
+        assert_eq!(lease.holder().await.unwrap(), None);
+    });
+}
+
 #[tokio::test(start_paused = true)]
 async fn the_keyed_queue_handles_a_whole_burst_behind_a_job_that_hangs() {
     timeout(HOUR, pages::keyed_queue::main()).await.unwrap();
@@ -169,6 +191,24 @@ async fn the_load_balancer_avoids_a_server_that_answers_503() {
     assert!(failures <= 2, "{failures} of 100 calls failed");
 }
 
+#[tokio::test]
+async fn the_deadlines_fetch_returns_an_error_if_the_server_answers_504() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let server = format!("http://{}", listener.local_addr().unwrap());
+    let app = Router::new()
+        .route("/stock", get(async || "3 apples"))
+        .route("/late", get(async || (StatusCode::GATEWAY_TIMEOUT, "too late")));
+    tokio::spawn(axum::serve(listener, app).into_future());
+    let client = reqwest::Client::builder().no_proxy().build().unwrap();
+    let deadline = Deadline::after(Duration::from_secs(30));
+
+    let stock = pages::deadline::fetch(&client, &format!("{server}/stock"), deadline).await;
+    assert_eq!(stock.unwrap().unwrap(), "3 apples");
+
+    let late = pages::deadline::fetch(&client, &format!("{server}/late"), deadline).await;
+    assert_eq!(late.unwrap().unwrap_err().status(), Some(StatusCode::GATEWAY_TIMEOUT));
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_thousand_callers_of_the_pool_all_give_up_soon_on_a_server_that_hangs() {
     timeout(Duration::from_secs(11), pages::pool::main()).await.unwrap().unwrap_err();
@@ -192,4 +232,101 @@ async fn the_supervisor_keeps_trying_through_an_outage_of_an_hour() {
     timeout(HOUR, pages::supervisor::main()).await.unwrap_err();
     let failures = PRINTED.take().len();
     assert!(failures > 50, "there were {failures} attempts");
+}
+
+/// The supervisor's `wait_for_shutdown` can end the process, so each program here runs in its own.
+#[cfg(unix)]
+mod wait_for_shutdown {
+    use std::future::pending;
+
+    use shutdown::{Shutdown, signal};
+    use supervisor::{Policy, Supervisor};
+    use test_support::{Process, report};
+    use tokio::task::{coop::consume_budget, yield_now};
+
+    use crate::pages::giving_up::wait_for_shutdown;
+
+    #[tokio::test]
+    async fn exits_with_0_after_a_signal() {
+        assert_eq!(exit_code_after_sigterm("wait_for_shutdown::plain_program").await, Some(0));
+    }
+
+    #[tokio::test]
+    async fn exits_with_0_if_stop_on_has_seen_the_signal_first() {
+        assert_eq!(exit_code_after_sigterm("wait_for_shutdown::stopped_program").await, Some(0));
+    }
+
+    #[tokio::test]
+    async fn exits_with_0_however_busy_main_has_been() {
+        assert_eq!(exit_code_after_sigterm("wait_for_shutdown::busy_program").await, Some(0));
+    }
+
+    #[tokio::test]
+    async fn exits_with_1_if_the_supervisor_has_given_up() {
+        let mut process = Process::start("wait_for_shutdown::failing_program", &[]);
+        process.wait_for("prices returned (); not restarting").await;
+        assert_eq!(process.exit_status().code(), Some(1));
+    }
+
+    async fn exit_code_after_sigterm(program: &str) -> Option<i32> {
+        let mut process = Process::start(program, &[]);
+        process.wait_for("ready").await;
+        process.signal("TERM");
+        process.exit_status().code()
+    }
+
+    /// Starts a supervised task that runs until the shutdown, and reports that a signal may come.
+    fn start_service() -> Shutdown {
+        let shutdown = Shutdown::new();
+        let supervisor = Supervisor::new(&shutdown, |failure| eprintln!("{failure}"));
+        supervisor.spawn("prices", Policy::default(), |shutdown| async move {
+            shutdown.run(pending::<()>()).await
+        });
+
+        drop(signal()); // The first call installs the handlers.
+        report("ready");
+        shutdown
+    }
+
+    #[tokio::test]
+    #[ignore = "another test runs this as a child process"]
+    async fn plain_program() {
+        wait_for_shutdown(start_service()).await;
+    }
+
+    #[tokio::test]
+    #[ignore = "another test runs this as a child process"]
+    async fn stopped_program() {
+        let shutdown = start_service();
+        shutdown.stop_on(signal());
+        shutdown.stopped().await;
+        wait_for_shutdown(shutdown).await;
+    }
+
+    /// tokio makes a task yield once it has used up its budget, even at a future that is ready.
+    /// The budget is 128 operations today, and this tries every amount that can be left of it.
+    #[tokio::test]
+    #[ignore = "another test runs this as a child process"]
+    async fn busy_program() {
+        let shutdown = start_service();
+        signal().await;
+        for operations in 0..1000 {
+            yield_now().await;
+            for _ in 0..operations {
+                consume_budget().await;
+            }
+            wait_for_shutdown(shutdown.clone()).await;
+        }
+    }
+
+    #[tokio::test]
+    #[ignore = "another test runs this as a child process"]
+    async fn failing_program() {
+        let shutdown = Shutdown::new();
+        shutdown.stop_on(signal());
+        let supervisor = Supervisor::new(&shutdown, |failure| report(&failure.to_string()));
+        let policy = Policy { max_restarts: 1, ..Policy::default() };
+        supervisor.spawn("prices", policy, |_shutdown| async {});
+        wait_for_shutdown(shutdown).await;
+    }
 }
