@@ -132,7 +132,8 @@ fn the_holder_releases_the_lease_and_returns_the_error_of_its_work() {
     let url = format!("sqlite:{}", folder.path().join("app.db").display());
     let new_runtime = || Builder::new_current_thread().enable_all().build().unwrap();
 
-    // The runtime ends with `main`. Otherwise, merely dropping the guard would release the lease.
+    // End the runtime as soon as `main` returns, as a process does. If it kept running, a
+    // background task would release the lease even without a call to `release`.
     let service = pages::lease_with_error::main(&url);
     let outcome = new_runtime().block_on(async { timeout(Duration::from_secs(30), service).await });
     assert_eq!(outcome.unwrap().unwrap_err().to_string(), "the disk is full");
@@ -275,7 +276,7 @@ mod wait_for_shutdown {
         process.exit_status().code()
     }
 
-    /// Starts a supervised task that runs until the shutdown, and reports that a signal may come.
+    /// Starts a supervised task, and reports `ready` once the signal handlers are installed.
     fn start_service() -> Shutdown {
         let shutdown = Shutdown::new();
         let supervisor = Supervisor::new(&shutdown, |failure| eprintln!("{failure}"));
