@@ -81,13 +81,31 @@ fn every_recipe_page_adds_the_crates_that_its_examples_use() {
         let first = format!("cargo add {name} --path ../concurrency-cookbook/{}", recipe.display());
         assert!(introduction.contains(&first), "`{first}` must come before the first example");
 
-        let commands = introduction.lines().filter(|line| line.starts_with("cargo add "));
-        let added: Vec<_> = commands.flat_map(|line| line.split([' ', '@'])).collect();
-        for root in path_roots(&rust_code(&page)) {
-            let used = root.replace('_', "-");
-            let is_crate = crates.iter().any(|name| *name == used || *name == root);
-            let is_added = added.contains(&used.as_str()) || added.contains(&root);
-            assert!(is_added || !is_crate, "the page of {name} uses {used} but does not add it");
+        let mut added = Vec::new();
+        for block in page.split("```") {
+            let commands = block.lines().filter(|line| line.starts_with("cargo add "));
+            added.extend(commands.flat_map(|line| line.split([' ', '@'])));
+            for root in path_roots(&rust_code(block)) {
+                let used = root.replace('_', "-");
+                let is_crate = crates.iter().any(|name| *name == used || *name == root);
+                let is_added = added.contains(&used.as_str()) || added.contains(&root);
+                assert!(is_added || !is_crate, "the page of {name} uses {used} before it adds it");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_first_commands_of_a_recipe_page_add_only_what_its_first_program_uses() {
+    for recipe in recipes() {
+        let page = read(recipe.join("README.md"));
+        let (introduction, rest) = page.split_once("```rust").unwrap();
+        let (program, _) = rest.split_once("```").unwrap();
+
+        for arguments in introduction.lines().filter_map(|line| line.strip_prefix("cargo add ")) {
+            let name = arguments.split([' ', '@']).next().unwrap();
+            let is_used = program.contains(&format!("{}::", name.replace('-', "_")));
+            assert!(is_used, "the first program of {} does not use {name}", recipe.display());
         }
     }
 }
