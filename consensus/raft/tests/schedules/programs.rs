@@ -6,7 +6,7 @@
 
 use std::thread::{self, sleep};
 
-use interleave::{calm, holds, note};
+use interleave::{assert_explored, calm, holds, note};
 use raft::figure2::{Body, EntryId, Term};
 use raft::{Entry, Message, NodeId};
 
@@ -165,5 +165,5 @@ fn commands_that_race_with_each_other_are_all_applied() {
             assert_eq!(world.lock().committed.len(), 2);
         });
     });
-    assert!(schedules > 5);
+    assert_explored(schedules, 6..);
 }

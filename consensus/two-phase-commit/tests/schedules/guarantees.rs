@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{panic, thread};
 
-use interleave::{calm, holds};
+use interleave::{assert_explored, calm, holds};
 
 use super::variant::Coordinator;
 use crate::account::Account;
@@ -53,7 +53,7 @@ fn recovery_does_not_abort_a_transaction_that_is_about_to_commit() {
             drop(coordinator);
         });
     });
-    assert!(schedules > 20, "{schedules}");
+    assert_explored(schedules, 21..);
 }
 
 /// A log that stores its first record, and whose later syncs fail.
@@ -104,7 +104,7 @@ fn when_the_log_fails_every_caller_gets_an_error_and_no_participant_is_told_an_o
             drop(coordinator);
         });
     });
-    assert!(schedules > 5, "{schedules}");
+    assert_explored(schedules, 6..);
 }
 
 #[test]

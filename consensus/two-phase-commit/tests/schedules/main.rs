@@ -79,5 +79,5 @@ fn a_participant_logs_concurrent_calls_in_the_order_in_which_it_applied_them() {
         // If the withdrawal came before the deposit in the log, replaying would reject it.
         assert_eq!(open_bank().in_doubt().unwrap(), bank.in_doubt().unwrap());
     });
-    assert!(schedules > 2, "{schedules}");
+    interleave::assert_explored(schedules, 3..);
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
-use interleave::{calm, holds, note};
+use interleave::{assert_explored, calm, holds, note};
 
 use super::variant::Coordinator;
 use crate::error::{CommitError, PrepareError};
@@ -179,6 +179,6 @@ fn transactions_keep_the_guarantees_while_they_race_with_each_other_or_recovery(
                 recover(world, stores);
             });
         });
-        assert!(schedules > 5, "{schedules}");
+        assert_explored(schedules, 6..);
     }
 }

@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::sync::{Condvar, Mutex};
 use std::thread;
 
-use interleave::{fails, holds, note};
+use interleave::{assert_explored, fails, holds, note};
 use memory::disk::{Disk, Fault};
 use memory::format::Record;
 
@@ -48,8 +48,9 @@ fn acknowledged_records_are_durable_and_callers_share_fsyncs() {
             SCHEDULES_WITH_SHARED_FSYNC.fetch_add(1, Relaxed);
         }
     });
+    assert_explored(schedules, 1_001..);
     let shared = SCHEDULES_WITH_SHARED_FSYNC.load(Relaxed);
-    assert!(schedules > 1_000 && shared > 100, "{shared} of {schedules}");
+    assert!(shared > 100, "the callers share an fsync in only {shared} of {schedules} schedules");
 }
 
 #[test]
@@ -63,7 +64,7 @@ fn concurrent_forces_and_a_release_all_return() {
         });
         assert_eq!(log.force(&[]).unwrap(), 2);
     });
-    assert!(schedules > 100);
+    assert_explored(schedules, 101..);
 }
 
 #[test]
@@ -85,7 +86,7 @@ fn a_commit_that_fails_or_panics_wakes_all_waiters() {
             });
             log.force(&[]).unwrap_err();
         });
-        assert!(schedules > 50);
+        assert_explored(schedules, 51..);
     }
 }
 

@@ -9,7 +9,7 @@
 use std::future::ready;
 use std::time::Duration;
 
-use interleave::{block_on, holds, until_others_wait};
+use interleave::{assert_explored, block_on, holds, until_others_wait};
 use ring::{Body, Claim, Config, Message, NodeId, Token};
 use tokio::task::yield_now;
 
@@ -37,7 +37,7 @@ fn a_subscriber_sees_a_new_leader_and_then_the_node_stopping() {
         drop(node);
         block_on(leader.wait_for(Option::is_none)).unwrap();
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }
 
 #[test]
@@ -50,7 +50,7 @@ fn an_idle_leader_notices_that_its_token_was_rejected() {
         let expected = Some(Token { epoch: 9, id: 1 });
         block_on(node.leader().wait_for(|&token| token == expected)).unwrap();
     });
-    assert!(schedules > 1);
+    assert_explored(schedules, 2..);
 }
 
 /// The first event races with the start of the task. The second can arrive when the task has just
@@ -66,7 +66,7 @@ fn an_event_that_arrives_while_the_task_is_busy_is_handled() {
             block_on(node.leader().wait_for(|&known| known == Some(token))).unwrap();
         }
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 
     // An event can also arrive during a save, or at its end, which takes one more preemption.
     let schedules = holds(3, || {
@@ -77,5 +77,5 @@ fn an_event_that_arrives_while_the_task_is_busy_is_handled() {
             block_on(node.leader().wait_for(|&token| token == expected)).unwrap();
         }
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }

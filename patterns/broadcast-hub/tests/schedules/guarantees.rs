@@ -10,7 +10,7 @@
 use std::sync::Arc;
 use std::thread;
 
-use interleave::{block_on, calm, holds, steps, until_others_wait};
+use interleave::{assert_explored, block_on, calm, holds, steps, until_others_wait};
 
 use super::variant::{Hub, Received, Subscriber};
 
@@ -26,7 +26,7 @@ fn a_waiting_subscriber_is_always_woken() {
         block_on(hub.publish(1));
         assert_eq!(reader.join().unwrap(), Some(Received { missed: 0, message: 1 }));
     });
-    assert!(schedules > 3);
+    assert_explored(schedules, 4..);
 }
 
 #[test]
@@ -43,7 +43,7 @@ fn all_subscribers_see_two_publishers_in_the_same_order() {
         until_others_wait();
         assert_eq!(block_on(first.recv()), block_on(second.recv()), "the orders differ");
     });
-    assert!(schedules > 1);
+    assert_explored(schedules, 2..);
 }
 
 #[test]
@@ -64,7 +64,7 @@ fn every_message_is_received_or_counted_as_missed() {
         }
         assert_eq!(previous, 3, "the latest message was missed");
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn a_subscriber_that_races_with_close_still_ends() {
         assert!(matches!(received[..], [] | [(0, 1)]), "{received:?}");
         publisher.join().unwrap();
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }
 
 /// In the channel variant, the subscription can be the second command in the queue after `Close`.
@@ -98,7 +98,7 @@ fn a_subscriber_that_races_with_close_and_a_late_message_still_ends() {
 
         assert_eq!(receive_all(block_on(hub.subscribe())), [], "a closed hub accepts a message");
     });
-    assert!(schedules > 3);
+    assert_explored(schedules, 4..);
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn a_message_that_is_published_just_before_the_hub_closes_is_received() {
 
         assert_eq!(receive_all(subscriber), [(0, 1)]);
     });
-    assert!(schedules > 3);
+    assert_explored(schedules, 4..);
 }
 
 #[test]
@@ -125,7 +125,7 @@ fn dropping_the_last_two_clones_at_once_closes_the_hub() {
 
         assert_eq!(receive_all(subscriber), []);
     });
-    assert!(schedules > 1);
+    assert_explored(schedules, 2..);
 }
 
 #[test]
@@ -142,7 +142,7 @@ fn the_last_subscriber_to_leave_takes_no_message_from_a_new_one() {
         drop(leaving);
         assert_eq!(receive_all(newcomer.join().unwrap()), [(0, 1)]);
     });
-    assert!(schedules > 1);
+    assert_explored(schedules, 2..);
 }
 
 #[test]
@@ -163,7 +163,7 @@ fn a_message_that_races_with_the_last_subscriber_leaving_is_not_kept() {
         until_others_wait();
         assert_eq!(Arc::strong_count(&message), 1);
     });
-    assert!(schedules > 1);
+    assert_explored(schedules, 2..);
 }
 
 #[test]

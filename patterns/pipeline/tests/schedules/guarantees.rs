@@ -15,7 +15,7 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, Scope};
 
-use interleave::{calm, until_others_wait};
+use interleave::{assert_explored, calm, until_others_wait};
 
 use super::stage;
 use super::variant::Limits;
@@ -40,7 +40,7 @@ fn the_results_are_those_of_a_plain_loop() {
             let results = calm(|| stage(scope, (0..3).map(Number::Ok), limits, Ok));
             assert!(results.eq((0..3).map(Ok)));
         });
-        assert!(schedules > 1, "{schedules}");
+        assert_explored(schedules, 2..);
     }
 }
 
@@ -54,7 +54,7 @@ fn an_error_does_not_cancel_earlier_items() {
         assert_eq!(results.next(), Some(Ok(0)));
         assert_eq!(results.next(), Some(Err(1)));
     });
-    assert!(schedules > 10, "{schedules}");
+    assert_explored(schedules, 11..);
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn no_item_starts_after(fail: fn(usize) -> Number, preemptions: usize) {
         until_others_wait();
         assert_eq!(started.load(SeqCst), 2);
     });
-    assert!(schedules > 1, "{schedules}");
+    assert_explored(schedules, 2..);
 }
 
 #[test]
@@ -145,7 +145,7 @@ fn an_error_is_delivered_while_the_input_is_blocked() {
             calm(|| stage(scope, input, Limits { workers: 2, capacity: 1 }, Number::Err));
         assert_eq!(results.next(), Some(Err(0)));
     });
-    assert!(schedules > 10, "{schedules}");
+    assert_explored(schedules, 11..);
 }
 
 #[test]
@@ -171,7 +171,7 @@ fn an_item_that_arrives_after_the_stage_was_dropped_is_the_last_and_is_not_proce
         assert_eq!(reads.load(SeqCst), 1);
         assert_eq!(processed.load(SeqCst), 0);
     });
-    assert!(schedules > 1, "{schedules}");
+    assert_explored(schedules, 2..);
 }
 
 #[test]
@@ -194,7 +194,7 @@ fn dropping_the_stage_stops_threads_that_wait_for_capacity() {
             let has_stopped = Arc::strong_count(&alive) == 1;
             assert!(has_stopped, "a thread was not woken, or reads beyond `workers + capacity`");
         });
-        assert!(schedules > 10, "{schedules}");
+        assert_explored(schedules, 11..);
     }
 }
 
@@ -216,7 +216,7 @@ fn a_full_stage_that_is_dropped_reads_no_further_item() {
         until_others_wait();
         assert_eq!(reads.load(SeqCst), before);
     });
-    assert!(schedules > 1, "{schedules}");
+    assert_explored(schedules, 2..);
 }
 
 #[test]
@@ -286,7 +286,7 @@ fn no_thread_is_left_when_the_results_end() {
         assert_eq!(results.count(), 1);
         assert_eq!(Arc::strong_count(&alive), 1);
     });
-    assert!(schedules > 1, "{schedules}");
+    assert_explored(schedules, 2..);
 }
 
 /// A buffer on loan from a pool, to which it returns when it is dropped.
@@ -314,7 +314,7 @@ fn the_thread_that_read_the_input_has_exited_when_the_results_end() {
         assert_eq!(results.count(), 1);
         assert_eq!(available.try_recv(), Ok(()));
     });
-    assert!(schedules > 1, "{schedules}");
+    assert_explored(schedules, 2..);
 }
 
 /// The buffer is in a value or in an error. A worker that reports an error just as the stage is
@@ -344,6 +344,6 @@ fn dropping_the_stage_unblocks_an_input_that_waits_for_a_buffer_in_a_result() {
             until_others_wait();
             assert_eq!(Arc::strong_count(&alive), 1);
         });
-        assert!(schedules > 10, "{schedules}");
+        assert_explored(schedules, 11..);
     }
 }

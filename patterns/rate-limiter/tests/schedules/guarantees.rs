@@ -10,7 +10,7 @@
 use std::thread;
 use std::time::Duration;
 
-use interleave::{block_on, calm, holds};
+use interleave::{assert_explored, block_on, calm, holds};
 use tokio::time::Instant;
 
 use super::finish;
@@ -31,7 +31,7 @@ fn two_callers_never_get_the_same_tokens() {
 
         assert!(start.elapsed() >= SECOND, "the third token takes a second to earn");
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }
 
 #[test]
@@ -56,5 +56,5 @@ fn raise_the_rate_during(acquire: fn(&RateLimiter)) {
         acquire(&limiter);
         setter.join().unwrap();
     });
-    assert!(schedules > 3);
+    assert_explored(schedules, 4..);
 }

@@ -6,7 +6,7 @@
 
 use std::thread;
 
-use interleave::holds;
+use interleave::{assert_explored, holds};
 
 use crate::keyed;
 use crate::rate::Rate;
@@ -22,7 +22,7 @@ fn two_threads_that_use_a_new_key_share_one_bucket() {
         let theirs = other.join().unwrap();
         assert_ne!(ours.is_ok(), theirs.is_ok(), "there is one token for both");
     });
-    assert!(schedules > 5);
+    assert_explored(schedules, 6..);
 }
 
 /// A sweep removes the limiters of idle keys. If it removed Ann's between the lookup and the use,
@@ -39,5 +39,5 @@ fn a_sweep_does_not_remove_a_limiter_that_is_about_to_be_used() {
         assert!(limiter.try_acquire("ann").is_err());
         assert!(other.join().unwrap().is_ok());
     });
-    assert!(schedules > 5);
+    assert_explored(schedules, 6..);
 }

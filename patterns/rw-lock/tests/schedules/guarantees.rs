@@ -10,7 +10,7 @@ use std::sync::{Arc, Barrier};
 use std::thread::{self, JoinHandle};
 
 use interleave::sequential::panic_while_holding;
-use interleave::{calm, holds, steps, until_others_wait};
+use interleave::{assert_explored, calm, holds, steps, until_others_wait};
 
 use super::variant::RwLock;
 
@@ -59,7 +59,7 @@ fn a_write_overlaps_neither_a_read_nor_another_write() {
         writer.join().unwrap();
         assert_eq!(lock.read().len(), 2, "a write was lost");
     });
-    assert!(schedules > 20);
+    assert_explored(schedules, 21..);
 }
 
 /// The writer is started during a read. If the last reader did not wake it, the test would
@@ -76,7 +76,7 @@ fn a_writer_starts_once_the_last_reader_is_done() {
         writer.join().unwrap();
         reader.join().unwrap();
     });
-    assert!(schedules > 20);
+    assert_explored(schedules, 21..);
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn all_readers_that_waited_for_a_write_then_read_together() {
             reader.join().unwrap();
         }
     });
-    assert!(schedules > 20);
+    assert_explored(schedules, 21..);
 }
 
 #[test]
@@ -120,7 +120,7 @@ fn a_waiting_reader_runs_after_an_earlier_writer_and_before_a_later_one() {
         earlier.join().unwrap();
         later.join().unwrap();
     });
-    assert!(schedules > 20);
+    assert_explored(schedules, 21..);
 }
 
 #[test]
@@ -136,7 +136,7 @@ fn writers_run_in_order_of_arrival() {
         first.join().unwrap();
         second.join().unwrap();
     });
-    assert!(schedules > 20);
+    assert_explored(schedules, 21..);
 }
 
 #[test]
@@ -155,7 +155,7 @@ fn the_waiters_keep_their_order_after_a_writer_panics() {
         second.join().unwrap();
         assert_eq!(calm(|| lock.read().clone()), "ab");
     });
-    assert!(schedules > 20);
+    assert_explored(schedules, 21..);
 }
 
 #[test]

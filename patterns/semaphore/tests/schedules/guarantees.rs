@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::task::{Context, Waker};
 use std::thread::{self, JoinHandle};
 
-use interleave::holds;
+use interleave::{assert_explored, holds};
 
 use super::variant::Semaphore;
 
@@ -46,7 +46,7 @@ fn no_more_permits_are_in_use_than_the_total() {
         other.join().unwrap();
         assert_eq!(semaphore.available_permits(), 3, "a permit was lost or released twice");
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn two_callers_that_both_want_all_permits_do_not_deadlock() {
         drop(semaphore.acquire_many_blocking(2));
         other.join().unwrap();
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn a_release_that_races_with_a_cancellation_reaches_the_other_waiter() {
         waiter.join().unwrap();
         assert_eq!(semaphore.available_permits(), 1, "a permit was lost or released twice");
     });
-    assert!(schedules > 50);
+    assert_explored(schedules, 51..);
 }
 
 #[test]
@@ -106,7 +106,7 @@ fn try_acquire_succeeds_while_there_are_enough_permits_for_all() {
         trying.join().unwrap();
         waiting.join().unwrap();
     });
-    assert!(schedules > 50);
+    assert_explored(schedules, 51..);
 }
 
 #[test]
@@ -121,7 +121,7 @@ fn the_loser_of_a_race_for_the_last_permit_releases_nothing() {
         assert_ne!(ours.is_ok(), theirs.is_ok());
         assert_eq!(semaphore.available_permits(), 0);
     });
-    assert!(schedules > 2);
+    assert_explored(schedules, 3..);
 }
 
 #[test]
@@ -134,7 +134,7 @@ fn a_failed_attempt_keeps_no_permits() {
         other.join().unwrap();
         assert_eq!(semaphore.available_permits(), 2, "a permit was lost or released twice");
     });
-    assert!(schedules > 2);
+    assert_explored(schedules, 3..);
 }
 
 #[test]
@@ -147,5 +147,5 @@ fn a_hopeless_attempt_does_not_make_another_one_fail() {
         assert!(semaphore.try_acquire().is_ok());
         other.join().unwrap();
     });
-    assert!(schedules > 2);
+    assert_explored(schedules, 3..);
 }

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::mpsc::sync_channel;
 use std::thread;
 
-use interleave::{block_on, calm, holds, until_others_wait};
+use interleave::{assert_explored, block_on, calm, holds, until_others_wait};
 
 use super::variant::{Limits, Pool};
 
@@ -37,7 +37,7 @@ fn callers_that_compete_for_a_full_queue_lose_no_job() {
         drop(pool);
         assert_eq!(runs.load(SeqCst), 3);
     });
-    assert!(schedules > 50, "{schedules}");
+    assert_explored(schedules, 51..);
 }
 
 #[test]
@@ -57,7 +57,7 @@ fn submit_blocks_while_the_queue_is_full() {
         drop(release);
         caller.join().unwrap();
     });
-    assert!(schedules > 10, "{schedules}");
+    assert_explored(schedules, 11..);
 }
 
 /// The worker may take both jobs before a caller has refilled the queue. Only the first of them
@@ -83,7 +83,7 @@ fn every_free_place_wakes_one_of_several_blocked_callers() {
             caller.join().unwrap();
         }
     });
-    assert!(schedules > 10, "{schedules}");
+    assert_explored(schedules, 11..);
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn an_idle_worker_starts_a_job_while_the_other_is_blocked() {
         pool.submit(move || sender.send(7).unwrap());
         assert_eq!(waiting.join().unwrap(), 7);
     });
-    assert!(schedules > 50, "{schedules}");
+    assert_explored(schedules, 51..);
 }
 
 #[test]
@@ -109,7 +109,7 @@ fn try_submit_succeeds_while_the_queue_has_free_space() {
         assert!(pool.try_submit(|| ()).is_ok());
         assert!(pool.try_submit(|| ()).is_ok());
     });
-    assert!(schedules > 10, "{schedules}");
+    assert_explored(schedules, 11..);
 }
 
 #[test]
@@ -129,7 +129,7 @@ fn two_callers_cannot_both_take_the_last_place_in_the_queue() {
         drop(release);
         caller.join().unwrap();
     });
-    assert!(schedules > 10, "{schedules}");
+    assert_explored(schedules, 11..);
 }
 
 #[test]
@@ -156,7 +156,7 @@ fn a_woken_caller_waits_again_if_another_has_taken_the_free_place() {
         drop(release_second);
         caller.join().unwrap();
     });
-    assert!(schedules > 10, "{schedules}");
+    assert_explored(schedules, 11..);
 }
 
 #[test]
@@ -172,7 +172,7 @@ fn a_worker_that_loses_the_race_for_a_job_stays_alive() {
         pool.submit(move || sender.send(7).unwrap());
         assert_eq!(waiting.join().unwrap(), 7);
     });
-    assert!(schedules > 10, "{schedules}");
+    assert_explored(schedules, 11..);
 }
 
 /// A worker that stays blocked after the scenario has ended counts as a deadlock.
@@ -199,7 +199,7 @@ fn join_is_woken_by_the_result() {
         let pool = Pool::new(Limits { workers: 1, capacity: 1 }).unwrap();
         assert_eq!(pool.submit(|| 7).join().unwrap(), 7);
     });
-    assert!(schedules > 10, "{schedules}");
+    assert_explored(schedules, 11..);
 }
 
 #[test]
@@ -209,7 +209,7 @@ fn an_awaiting_task_is_woken_by_the_result() {
         let handle = pool.submit(|| 7);
         assert_eq!(block_on(handle).unwrap(), 7);
     });
-    assert!(schedules > 10, "{schedules}");
+    assert_explored(schedules, 11..);
 }
 
 #[test]
@@ -227,7 +227,7 @@ fn a_follow_up_job_runs_even_if_its_parent_drops_the_pool() {
         drop(pool);
         assert_eq!(receiver.recv(), Ok(7));
     });
-    assert!(schedules > 10, "{schedules}");
+    assert_explored(schedules, 11..);
 }
 
 #[test]
@@ -257,5 +257,5 @@ fn waits_for_the_jobs(drop_pool: fn(Pool)) {
         drop_pool(pool);
         assert_eq!(runs.load(SeqCst), 1);
     });
-    assert!(schedules > 1, "{schedules}");
+    assert_explored(schedules, 2..);
 }

@@ -91,12 +91,26 @@ fn mirror(recipe: &Recipe, folder: &Path) -> Result<()> {
         } else if is_inside && path.extension().is_some_and(|extension| extension == "rs") {
             // A mutant is not wrong merely because it has fewer schedules.
             let text = fs::read_to_string(original)?;
-            write(&copy, &text.replace("assert!(schedules >", "assert!(true || schedules >"))?;
+            write(&copy, &without_schedule_minimums(&text))?;
         } else {
             link(&original, &copy, &recipe.root.join(CACHE))?;
         }
     }
     Ok(())
+}
+
+/// Turns each `assert_explored(schedules, 11..)` into a call that accepts any number.
+fn without_schedule_minimums(source: &str) -> String {
+    let mut text = String::new();
+    for line in source.lines() {
+        match line.split_once("assert_explored(") {
+            Some((start, rest)) if rest.ends_with("..);") => {
+                text += &format!("{start}assert_explored(schedules, ..);\n");
+            }
+            _ => text += &format!("{line}\n"),
+        }
+    }
+    text
 }
 
 /// Creates a link, or checks the one that an earlier run has left in the folder `cache`.

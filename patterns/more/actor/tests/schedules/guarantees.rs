@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::task::{Context, Waker};
 use std::thread;
 
-use interleave::{block_on, holds};
+use interleave::{assert_explored, block_on, holds};
 use tokio::task::yield_now;
 
 use crate::channel::{Actor, spawn};
@@ -48,7 +48,7 @@ fn two_callers_take_turns_and_get_their_own_replies() {
         let record = block_on(finished).unwrap().record;
         assert!(record == [1, 1, 2, 2] || record == [2, 2, 1, 1], "{record:?}");
     });
-    assert!(schedules > 50);
+    assert_explored(schedules, 51..);
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn sent_messages_are_handled_in_order_before_the_actor_stops() {
         drop(recorder);
         assert_eq!(block_on(finished).unwrap().record, [1, 1, 2, 2]);
     });
-    assert!(schedules > 1);
+    assert_explored(schedules, 2..);
 }
 
 #[test]
@@ -81,7 +81,7 @@ fn a_cancelled_call_is_handled_completely_or_not_at_all() {
         let record = block_on(finished).unwrap().record;
         assert!(matches!(record[..], [2, 2] | [1, 1, 2, 2] | [2, 2, 1, 1]), "{record:?}");
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }
 
 /// The actor stops during a call, which must return `Ok` exactly if its message was handled.
@@ -113,5 +113,5 @@ fn a_call_that_races_with_the_end_of_the_actor_returns() {
         assert_eq!(reply.is_ok(), was_handled.load(SeqCst));
         aborter.join().unwrap();
     });
-    assert!(schedules > 50);
+    assert_explored(schedules, 51..);
 }

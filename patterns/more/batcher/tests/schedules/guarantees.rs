@@ -12,7 +12,7 @@ use std::task::{Context, Waker};
 use std::thread;
 use std::time::Duration;
 
-use interleave::{block_on, holds};
+use interleave::{assert_explored, block_on, holds};
 
 use super::variant::{Batcher, Batches, Limits, SendError, batcher};
 
@@ -45,7 +45,7 @@ fn every_item_is_delivered_once() {
         items.sort_unstable();
         assert_eq!(items, [1, 2]);
     });
-    assert!((100..MAX_SCHEDULES).contains(&schedules), "{schedules}");
+    assert_explored(schedules, 100..MAX_SCHEDULES);
 }
 
 /// The batch never fills and the producer stays alive, so only its age can make it due.
@@ -59,7 +59,7 @@ fn the_first_item_starts_the_timer() {
         batcher.try_add(1).unwrap();
         assert_eq!(consumer.join().unwrap(), Some(vec![1]));
     });
-    assert!((5..MAX_SCHEDULES).contains(&schedules), "{schedules}");
+    assert_explored(schedules, 5..MAX_SCHEDULES);
 }
 
 #[test]
@@ -72,7 +72,7 @@ fn a_producer_does_not_wait_for_a_dropped_consumer() {
         assert_eq!(block_on(batcher.add(2)), Err(SendError(2)));
         consumer.join().unwrap();
     });
-    assert!((2..MAX_SCHEDULES).contains(&schedules), "{schedules}");
+    assert_explored(schedules, 2..MAX_SCHEDULES);
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn a_cancelled_add_does_not_swallow_the_wakeup_of_another() {
         let items = consume(batches);
         assert!(items.contains(&3));
     });
-    assert!((100..MAX_SCHEDULES).contains(&schedules), "{schedules}");
+    assert_explored(schedules, 100..MAX_SCHEDULES);
 }
 
 #[test]
@@ -105,5 +105,5 @@ fn the_last_free_slot_goes_to_exactly_one_producer() {
         assert_ne!(other.join().unwrap(), is_added);
         assert_eq!(batcher.queued(), 1);
     });
-    assert!((5..MAX_SCHEDULES).contains(&schedules), "{schedules}");
+    assert_explored(schedules, 5..MAX_SCHEDULES);
 }

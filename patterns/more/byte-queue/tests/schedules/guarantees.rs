@@ -11,7 +11,7 @@
 
 use std::thread;
 
-use interleave::{holds, until_others_wait};
+use interleave::{assert_explored, holds, until_others_wait};
 
 use crate::lock::{Disconnected, Writer, byte_queue};
 
@@ -37,7 +37,7 @@ fn no_wakeup_is_lost_when_the_queue_runs_full_or_empty() {
         assert_eq!(reader.read(), None);
         writing.join().unwrap();
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }
 
 #[test]
@@ -73,7 +73,7 @@ fn the_writer_reuses_the_first_frame_while_the_reader_holds_the_second() {
         writing.join().unwrap().unwrap();
         assert_eq!(second, [2]);
     });
-    assert!(schedules > 3);
+    assert_explored(schedules, 4..);
 }
 
 #[test]
@@ -89,7 +89,7 @@ fn dropping_the_reader_wakes_a_blocked_writer() {
         drop(reader);
         assert_eq!(writing.join().unwrap(), Err(Disconnected));
     });
-    assert!(schedules > 1);
+    assert_explored(schedules, 2..);
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn frames_stay_in_order_when_they_do_not_fit_the_rest_of_a_buffer() {
         assert_eq!(reader.read(), None);
         writing.join().unwrap();
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }
 
 #[test]

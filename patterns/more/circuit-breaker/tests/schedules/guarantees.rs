@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 use std::sync::{Arc, Barrier};
 use std::time::Duration;
 
-use interleave::{block_on, holds};
+use interleave::{assert_explored, block_on, holds};
 use tokio::time;
 
 use crate::breaker::{CircuitBreaker, Policy, State};
@@ -46,7 +46,7 @@ fn calls_run_concurrently() {
             block_on(breaker.call(service, |_| false)).unwrap();
         });
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }
 
 /// The circuit is open and its cooldown is over, so exactly one call may test the service.
@@ -67,7 +67,7 @@ fn only_one_of_two_callers_becomes_the_probe() {
         });
         assert_eq!(calls.load(SeqCst), 1);
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }
 
 /// It takes three failures to open the circuit, so these two alone must not, but one more must.
@@ -82,5 +82,5 @@ fn two_concurrent_failures_are_each_counted_once() {
         fail(&breaker);
         assert_eq!(breaker.state(), State::Open, "a failure was lost");
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::task::{Context, Waker};
 use std::thread;
 
-use interleave::{block_on, holds};
+use interleave::{assert_explored, block_on, holds};
 
 use crate::cpu_pool::{CpuPool, Limits};
 
@@ -39,7 +39,7 @@ fn two_callers_stay_within_the_limit_and_get_their_own_results() {
         assert_eq!(result, 2);
         other.join().unwrap();
     });
-    assert!(schedules > 50);
+    assert_explored(schedules, 51..);
 }
 
 #[test]
@@ -59,5 +59,5 @@ fn a_cancelled_caller_neither_raises_nor_lowers_the_limit() {
         assert_eq!(result, 2);
         cancelled.join().unwrap();
     });
-    assert!(schedules > 50);
+    assert_explored(schedules, 51..);
 }

@@ -12,7 +12,7 @@ use std::task::{Context, Poll, Waker};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use interleave::{block_on, holds};
+use interleave::{assert_explored, block_on, holds};
 
 use crate::lock::Priority::High;
 use crate::lock::{JobQueue, Policy};
@@ -49,7 +49,7 @@ fn two_workers_get_one_job_each() {
         let theirs = worker.join().unwrap();
         assert_eq!(ours + theirs, 3);
     });
-    assert!(schedules > 1, "{schedules}");
+    assert_explored(schedules, 2..);
 }
 
 #[test]
@@ -63,7 +63,7 @@ fn a_failed_job_wakes_an_idle_worker() {
         drop(job);
         assert_eq!(worker.join().unwrap(), 7);
     });
-    assert!(schedules > 1, "{schedules}");
+    assert_explored(schedules, 2..);
 }
 
 #[test]
@@ -79,7 +79,7 @@ fn a_cancelled_next_loses_no_job_and_no_attempt() {
             assert_eq!(finish_next(&queue), 7);
         }
     });
-    assert!(schedules > 1, "{schedules}");
+    assert_explored(schedules, 2..);
 }
 
 #[test]
@@ -95,5 +95,5 @@ fn a_cancelled_push_loses_no_slot() {
         let is_full = queue.try_push(High, 3).is_err();
         assert_eq!(is_full, was_added);
     });
-    assert!(schedules > 1, "{schedules}");
+    assert_explored(schedules, 2..);
 }

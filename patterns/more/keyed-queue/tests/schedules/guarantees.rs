@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::task::{Context, Poll, Waker};
 use std::thread;
 
-use interleave::{block_on, calm, holds};
+use interleave::{assert_explored, block_on, calm, holds};
 
 use crate::lock::{JobGuard, KeyedQueue, Limits};
 
@@ -50,7 +50,7 @@ fn a_job_that_arrives_while_its_key_becomes_idle_starts_after_the_previous_one_i
         assert!(was_dropped.load(SeqCst));
         worker.join().unwrap();
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }
 
 /// The push waits for the only slot. By the time it gets the slot, the key must have free space
@@ -63,7 +63,7 @@ fn a_key_is_never_full_if_its_limit_equals_the_total() {
         block_on(queue.push('a', 2)).unwrap();
         worker.join().unwrap();
     });
-    assert!(schedules > 3);
+    assert_explored(schedules, 4..);
 }
 
 #[test]
@@ -78,7 +78,7 @@ fn a_push_that_races_with_close_is_either_rejected_or_runs() {
         let accepted = producer.join().unwrap();
         assert_eq!(ran, accepted);
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }
 
 #[test]
@@ -90,7 +90,7 @@ fn a_worker_stops_when_close_races_with_the_last_job() {
         assert!(block_on(queue.next()).is_none());
         worker.join().unwrap();
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }
 
 #[test]
@@ -109,5 +109,5 @@ fn a_cancelled_worker_leaves_the_job_to_another() {
         assert_eq!(*job.unwrap(), 2);
         worker.join().unwrap();
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }

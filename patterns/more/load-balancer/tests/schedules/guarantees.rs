@@ -9,7 +9,7 @@ use std::future::ready;
 use std::thread;
 use std::time::Duration;
 
-use interleave::{calm, holds};
+use interleave::{assert_explored, calm, holds};
 
 use crate::balancer::{LoadBalancer, NoServer};
 
@@ -37,7 +37,7 @@ fn a_caller_that_reports_a_failure_does_not_get_that_server_again() {
         assert_eq!(balancer.pick().err(), Some(NoServer::AllFailed));
         other.join().unwrap();
     });
-    assert!(schedules > 2);
+    assert_explored(schedules, 3..);
 }
 
 #[test]
@@ -51,7 +51,7 @@ fn a_failure_that_races_with_set_servers_is_not_forgotten() {
         updater.join().unwrap();
         assert_eq!(balancer.pick().err(), Some(NoServer::AllFailed));
     });
-    assert!(schedules > 2);
+    assert_explored(schedules, 3..);
 }
 
 #[test]
@@ -66,5 +66,5 @@ fn concurrent_updates_keep_the_health_of_a_server_that_is_in_both() {
         updater.join().unwrap();
         assert_ne!(*balancer.pick().unwrap(), "a");
     });
-    assert!(schedules > 2);
+    assert_explored(schedules, 3..);
 }

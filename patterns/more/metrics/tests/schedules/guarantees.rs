@@ -8,7 +8,7 @@
 
 use std::thread::{self, JoinHandle};
 
-use interleave::holds;
+use interleave::{assert_explored, holds};
 
 use super::variant::Metrics;
 use crate::write_locks;
@@ -31,7 +31,7 @@ fn two_threads_that_create_the_same_counter_share_it() {
         other.join().unwrap();
         assert!(metrics.text().contains("hits_total 3"));
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }
 
 #[test]
@@ -44,7 +44,7 @@ fn concurrent_additions_to_a_gauge_are_not_lost() {
         other.join().unwrap();
         assert!(metrics.text().contains("level 3.0"));
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }
 
 #[test]

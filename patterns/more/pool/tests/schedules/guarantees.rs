@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::thread;
 
-use interleave::{block_on, holds};
+use interleave::{assert_explored, block_on, holds};
 
 use crate::lock::Pool;
 
@@ -48,7 +48,7 @@ fn a_resource_is_returned_or_dropped_before_the_next_caller_starts() {
             assert_eq!(other.join().unwrap(), result);
             assert_eq!(pool.in_use(), 0);
         });
-        assert!(schedules > 10, "{schedules}");
+        assert_explored(schedules, 11..);
     }
 }
 
@@ -70,5 +70,5 @@ fn two_callers_take_turns_with_the_same_resource() {
         uses.sort_unstable();
         assert_eq!(uses, [Ok(1), Ok(2)]);
     });
-    assert!(schedules > 10, "{schedules}");
+    assert_explored(schedules, 11..);
 }

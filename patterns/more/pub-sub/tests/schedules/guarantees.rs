@@ -8,7 +8,7 @@
 
 use std::thread;
 
-use interleave::{block_on, holds};
+use interleave::{assert_explored, block_on, holds};
 
 use super::variant::{PubSub, Received};
 
@@ -26,7 +26,7 @@ fn subscribing_while_the_last_subscriber_leaves_loses_no_message() {
         assert_eq!(message.body, 1);
         leaver.join().unwrap();
     });
-    assert!(schedules > 3);
+    assert_explored(schedules, 4..);
 }
 
 #[test]
@@ -48,7 +48,7 @@ fn every_message_is_received_or_counted_as_missed() {
         assert_eq!(previous, 5);
         publisher.join().unwrap();
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }
 
 #[test]
@@ -67,5 +67,5 @@ fn a_subscriber_ends_even_if_another_leaves_while_the_pub_sub_is_dropped() {
         assert_eq!(block_on(staying.recv()), None);
         leaver.join().unwrap();
     });
-    assert!(schedules > 3);
+    assert_explored(schedules, 4..);
 }

@@ -6,7 +6,7 @@
 
 use std::thread;
 
-use interleave::{block_on, holds};
+use interleave::{assert_explored, block_on, holds};
 use serde_json::json;
 use tokio::io::{AsyncWriteExt, duplex};
 
@@ -28,7 +28,7 @@ fn a_reply_finds_its_call_even_if_the_server_then_disconnects() {
         });
         assert_eq!(caller.join().unwrap(), Ok(json!("pong")));
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }
 
 #[test]
@@ -47,5 +47,5 @@ fn a_call_that_races_with_a_disconnect_fails_with_the_reason() {
         block_on(server_end.shutdown()).unwrap();
         caller.join().unwrap();
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }

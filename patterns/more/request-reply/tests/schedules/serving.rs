@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use interleave::{block_on, holds};
+use interleave::{assert_explored, block_on, holds};
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 use tokio::sync::Semaphore;
@@ -41,5 +41,5 @@ fn every_reply_is_written_before_the_server_returns() {
         assert_eq!(output.matches("done").count(), 2);
         releaser.join().unwrap();
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }

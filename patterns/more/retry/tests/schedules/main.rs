@@ -16,7 +16,7 @@ use std::future::ready;
 use std::thread;
 use std::time::Duration;
 
-use interleave::{block_on, holds};
+use interleave::{assert_explored, block_on, holds};
 
 use crate::retry::{Next, Policy, Retry};
 
@@ -50,5 +50,5 @@ fn only_one_of_two_callers_gets_the_last_retry() {
 
         assert_eq!(first + second, 3, "two first attempts and one retry");
     });
-    assert!(schedules > 5);
+    assert_explored(schedules, 6..);
 }

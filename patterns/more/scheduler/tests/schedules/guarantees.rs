@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
 
-use interleave::{block_on, holds};
+use interleave::{assert_explored, block_on, holds};
 use tokio::sync::oneshot;
 use tokio::task::yield_now;
 
@@ -37,7 +37,7 @@ fn stop_waits_for_the_run_in_progress() {
         assert!(!is_running.load(SeqCst), "a run outlived `stop`");
         assert_eq!(Arc::strong_count(&is_running), 1, "the job outlived `stop`");
     });
-    assert!((10..50_000).contains(&schedules), "{schedules}");
+    assert_explored(schedules, 10..50_000);
 }
 
 #[test]
@@ -55,5 +55,5 @@ fn a_job_that_is_added_while_another_starts_is_not_missed() {
         });
         block_on(has_run).unwrap();
     });
-    assert!((10..50_000).contains(&schedules), "{schedules}");
+    assert_explored(schedules, 10..50_000);
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
 
-use interleave::{block_on, holds};
+use interleave::{assert_explored, block_on, holds};
 use tokio::task;
 
 use crate::lock::Shutdown;
@@ -25,7 +25,7 @@ fn every_waiter_sees_the_signal() {
         block_on(first).unwrap();
         block_on(second).unwrap();
     });
-    assert!((50..50_000).contains(&schedules), "{schedules}");
+    assert_explored(schedules, 50..50_000);
 }
 
 #[test]
@@ -45,7 +45,7 @@ fn finish_waits_for_every_task() {
         block_on(shutdown.finish(Duration::MAX));
         assert_eq!(ended.load(SeqCst), 2);
     });
-    assert!((50..50_000).contains(&schedules), "{schedules}");
+    assert_explored(schedules, 50..50_000);
 }
 
 #[test]
@@ -62,7 +62,7 @@ fn finish_waits_for_a_task_that_another_task_spawned() {
         block_on(shutdown.finish(Duration::MAX));
         assert_eq!(ended.load(SeqCst), 1);
     });
-    assert!((10..50_000).contains(&schedules), "{schedules}");
+    assert_explored(schedules, 10..50_000);
 }
 
 #[test]
@@ -78,5 +78,5 @@ fn each_of_two_concurrent_stops_has_taken_effect_when_it_returns() {
         stop();
         other.join().unwrap();
     });
-    assert!((2..50_000).contains(&schedules), "{schedules}");
+    assert_explored(schedules, 2..50_000);
 }

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};
 use std::task::{Context, Waker};
 use std::thread::{self, JoinHandle};
 
-use interleave::{block_on, holds};
+use interleave::{assert_explored, block_on, holds};
 
 use crate::single_flight::SingleFlight;
 
@@ -62,7 +62,7 @@ fn executions_never_overlap_and_no_caller_gets_a_result_twice() {
         assert!(second > first);
         other.join().unwrap();
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn a_call_after_forget_sees_the_write_before_it() {
         assert_eq!(shared.read(), 1);
         reader.join().unwrap();
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }
 
 #[test]
@@ -93,5 +93,5 @@ fn a_cancelled_caller_never_strands_another() {
 
         assert_eq!(reader.join().unwrap(), 0);
     });
-    assert!(schedules > 10);
+    assert_explored(schedules, 11..);
 }
