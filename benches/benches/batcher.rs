@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use batcher::{channel, lock};
-use benches::{Group, Load, Run, WORK, time_tasks, work};
+use benches::{Group, Load, Run, Sweep, time_tasks, work};
 use criterion::{Bencher, BenchmarkId};
 use futures_util::stream::{self, BoxStream};
 use futures_util::{FutureExt, StreamExt};
@@ -17,6 +17,8 @@ const BYTES: usize = 1 << 20;
 const AGE: Duration = Duration::from_secs(1);
 
 type Batches = BoxStream<'static, Vec<u64>>;
+
+const WORK: Sweep = Sweep { values: &[0.1, 1.0, 10.0, 100.0], ..benches::WORK };
 
 fn main() {
     let mut run = Run::start("batcher", "item");

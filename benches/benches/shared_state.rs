@@ -10,10 +10,11 @@ use std::sync::{Mutex, RwLock};
 use std::thread;
 use std::time::Duration;
 
-use benches::{Group, Load, Run, Sweep, WORK, time_threads, work};
+use benches::{Group, Load, Run, Sweep, time_threads, work};
 use criterion::{Bencher, BenchmarkId};
 
 const CALLERS: Sweep = Sweep { values: &[1.0, 2.0, 8.0], unit: "threads" };
+const WORK: Sweep = Sweep { values: &[0.1, 1.0, 10.0, 100.0], ..benches::WORK };
 const WRITES: Sweep = Sweep { values: &[0.1, 1.0, 10.0, 50.0], unit: "percent writes" };
 
 /// The number of requests that can wait for an owner.

@@ -93,13 +93,13 @@ pub(crate) async fn scroll_code(reader: &Reader<'_>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A stacked table names each row in bold, but a single row starts with a contender's figure.
+/// A stacked table names each row in bold, and shows its figures in plain type.
 pub(crate) async fn check_bold_cells(reader: &Reader<'_>) -> anyhow::Result<()> {
     reader.open("patterns/rw-lock/README.html").await?;
     let script = "return getComputedStyle(document.querySelector(arguments[0])).fontWeight";
-    for (row, expected) in [("tr:only-child", "400"), ("tr + tr", "600")] {
-        let weight: String = reader.run(script, json!(format!(".is-stacked {row} td"))).await?;
-        ensure!(weight == expected, "the first cell of `{row}` has the weight {weight}");
+    for (cell, expected) in [("td:first-child", "600"), ("td + td", "400")] {
+        let weight: String = reader.run(script, json!(format!(".is-stacked {cell}"))).await?;
+        ensure!(weight == expected, "`{cell}` has the weight {weight}");
     }
     Ok(())
 }
