@@ -104,6 +104,18 @@ pub(crate) async fn check_bold_cells(reader: &Reader<'_>) -> anyhow::Result<()> 
     Ok(())
 }
 
+/// A stacked table of results shows the two variants and their verdict on one line.
+pub(crate) async fn check_line_of_verdict(reader: &Reader<'_>) -> anyhow::Result<()> {
+    reader.open("patterns/rw-lock/README.html").await?;
+    let script = "const row = document.querySelector(arguments[0]).parentElement;
+        const line = row.cells[1].getBoundingClientRect().bottom;
+        const cells = [...row.cells].filter(cell => cell.getBoundingClientRect().bottom === line);
+        return cells.map(cell => cell.querySelector('.cb-label').textContent)";
+    let labels: Vec<String> = reader.run(script, json!(".is-stacked td[style*='right']")).await?;
+    ensure!(labels == ["channel", "lock", "faster variant"], "the first line has {labels:?}");
+    Ok(())
+}
+
 /// Checks one page of each kind, which is fast enough for every commit.
 pub(crate) async fn check_main_pages(reader: &Reader<'_>) -> anyhow::Result<()> {
     let pages = [

@@ -55,6 +55,7 @@ async fn links_lead_to_their_pages_and_the_main_pages_fit_the_screen() {
         layout::check_main_pages(reader).await?;
         if reader.is_on_phone() {
             layout::check_bold_cells(reader).await?;
+            layout::check_line_of_verdict(reader).await?;
             layout::scroll_code(reader).await?;
         }
         Ok(())
