@@ -36,9 +36,7 @@ pub fn has_browser(test: &str) -> bool {
 ///
 /// An uncaught error in a script fails the test, whenever and on whichever page it was thrown.
 pub async fn at_both_widths(height: u32, test: impl AsyncFn(&Client, u32)) {
-    let program = env::var_os("CHROMEDRIVER").expect("the test has called `has_browser`");
-    let mut driver = Process::spawn(Command::new(program).arg("--port=0"));
-    let port = driver.word_after("successfully on port ");
+    let (_driver, port) = start_driver();
     for width in [PHONE_WIDTH, DESKTOP_WIDTH] {
         let profile = tempfile::tempdir().unwrap();
         let client = open_window(&port, profile.path(), width, height).await;
@@ -49,6 +47,17 @@ pub async fn at_both_widths(height: u32, test: impl AsyncFn(&Client, u32)) {
         assert_no_script_errors(profile.path());
         result.expect("the test hangs").unwrap_or_else(|panic| resume_unwind(panic));
     }
+}
+
+/// Starts chromedriver, and returns it with its port.
+pub fn start_driver() -> (Process, String) {
+    let program = env::var_os("CHROMEDRIVER").expect("the test has called `has_browser`");
+    // With port 0, chromedriver picks a port that is free on ::1, and exits if the same port is in
+    // use on 127.0.0.1.
+    let port_option = format!("--port={}", free_port());
+    let mut driver = Process::spawn(Command::new(program).arg(port_option));
+    let port = driver.word_after("successfully on port ");
+    (driver, port)
 }
 
 /// Starts nginx with these settings for all paths, and returns it with its port.
